@@ -34,43 +34,6 @@ func rootOf(d *directive.Directive) string {
 	return cmp.Or(strings.TrimRight(root, "/"), "/")
 }
 
-// fieldNames has the directives that change the fields of responses.
-var fieldNames = []string{"add_header", "expires", "more_set_headers", "more_clear_headers"}
-
-// fileHeaders adds the fields of add_header and expires to files, and reports how Pharos serves them differently.
-func (s *site) fileHeaders(at *scope, p place, f *registry.Files) {
-	s.moreOfFiles(at, p)
-	s.responseHeaders(at, p, 200, func(name, value string) {
-		if strings.EqualFold(name, "Content-Type") {
-			return // The name of a file determines its Content-Type.
-		}
-		if hasVariables(value, true) {
-			for _, d := range at.list("add_header") {
-				if d.Arg(1) == name {
-					s.Say(d, convert.Lost, "response headers for static files cannot contain variables")
-				}
-			}
-			return
-		}
-		set(&f.Headers, name, plain(value))
-	})
-	s.fileTypes(at, f)
-	s.differences(at, whereFiles)
-}
-
-// withoutAddedHeaders returns files without the fields that the route's rewrite adds anyway, which clients would get twice.
-func withoutAddedHeaders(f *registry.Files, w *registry.Rewrite) *registry.Files {
-	if f == nil {
-		return nil
-	}
-	own := *f
-	own.Headers = maps.Clone(f.Headers)
-	maps.DeleteFunc(own.Headers, func(name, value string) bool {
-		return plain(w.ResponseHeaders.Add[name]) == value || plain(w.SuccessHeaders.Add[name]) == value
-	})
-	return &own
-}
-
 // files makes the route for files of a directory.
 func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	root, alias := at.get("root"), at.get("alias")
@@ -175,10 +138,13 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	}
 	r.Files = f
 	s.fileHeaders(at, p, f)
+	s.substituteInFiles(at, p, &r)
+	s.checkSubstitution(s.ownerOf[p.files], at)
 	s.responseHeaders(at, p, 404, func(name, value string) { s.addToFailures(at, &r, name, value) })
 	if f.Fallback != "" && d == root {
 		// nginx looks for the location of the fallback, whose fields count.
-		if l := s.server.find(f.Fallback); l.Directive != at.Directive && len(l.All(fieldNames...)) > 0 {
+		l := s.server.find(f.Fallback)
+		if s.checkSubstitution(at, l.scope); l.Directive != at.Directive && len(l.All(fieldNames...)) > 0 {
 			var other registry.Files
 			s.fileHeaders(l.scope, p, &other)
 			s.checkSecondType(l.scope, f, &other)

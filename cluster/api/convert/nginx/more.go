@@ -66,8 +66,6 @@ func (s *site) moreOfFiles(at *scope, p place) {
 	for _, f := range s.moreFields(at, p) {
 		if slices.Contains([]string{"content-type", "etag", "last-modified", "accept-ranges"}, strings.ToLower(f.name)) {
 			s.Say(f.from, convert.Lost, "Pharos derives this header from the file, so it cannot be changed")
-		} else if hasVariables(f.value, true) {
-			s.Say(f.from, convert.Lost, "response headers for static files cannot contain variables")
 		}
 	}
 }

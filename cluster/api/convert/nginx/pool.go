@@ -351,37 +351,6 @@ func (c *converter) upstreamServer(servers members, d *directive.Directive) {
 
 const otherHash = "the hash differs from nginx's, so requests may move to another server once"
 
-// hash converts hash, which can be of any text.
-func (c *converter) hash(p *convert.Pool, d *directive.Directive) {
-	note := otherHash
-	c.Keep(d, &p.Comments, "balance")
-	name := strings.Trim(strings.TrimPrefix(d.Arg(1), "$"), "{}")
-	hasPath := func(one piece) bool {
-		return slices.Contains([]string{"uri", "request_uri", "document_uri"}, one.variable)
-	}
-	switch {
-	case slices.Contains(pieces(d.Arg(1)), piece{variable: "msec"}) || slices.Contains(pieces(d.Arg(1)), piece{variable: "request_id"}):
-		p.Balance, note = registry.BalanceRoundRobin, "this key differs from request to request, so the servers get requests in turn"
-	case name == "realip_remote_addr":
-		p.Balance, note = registry.BalanceSourceHash, "Pharos hashes the client's address even behind a trusted proxy, and "+otherHash
-	case name == "remote_addr" || name == "binary_remote_addr":
-		p.Balance = registry.BalanceSourceHash
-	case slices.ContainsFunc(pieces(d.Arg(1)), hasPath):
-		p.Balance, note = registry.BalanceURIHash, "Pharos hashes the path and the query, and "+otherHash
-	case strings.HasPrefix(name, "cookie_") && len(pieces(d.Arg(1))) == 1:
-		p.Balance, p.Hash.Name = registry.BalanceCookieHash, strings.TrimPrefix(name, "cookie_")
-	case strings.HasPrefix(name, "http_") && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_") == "":
-		p.Balance, p.Hash.Name = registry.BalanceHeaderHash, headerName(strings.TrimPrefix(name, "http_"))
-		if c.hasSpellings(name) && !isWrittenByProxies(name) {
-			c.Say(d, convert.Lost, "nginx reads this field with hyphens or underscores, but Pharos hashes only one spelling: set hash.name to the one that clients send")
-		}
-	default:
-		p.Balance = registry.BalanceSourceHash
-		c.Say(d, convert.Lost, "this hash key is not supported, so Pharos hashes the client address; it can also hash the path, a header or a cookie")
-	}
-	c.Say(d, convert.Converted, note)
-}
-
 // sticky converts the cookie that nginx makes to keep a client on its server.
 func (c *converter) sticky(p *convert.Pool, d *directive.Directive) {
 	args := d.Args()

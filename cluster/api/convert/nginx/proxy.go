@@ -124,6 +124,7 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 	s.requestBody(at)
 	s.serversCharset(at, r.Rewrite)
 	s.substitute(at, p, &r)
+	s.checkSubstitution(s.ownerOf[p.files], at)
 	s.mirror(at, &r)
 	s.common(at, p, &r, asks)
 	s.answeredHeaders(at, p, cmp.Or(r.Auth, p.before.Auth), &r.Rewrite.RequestHeaders)

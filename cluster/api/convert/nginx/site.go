@@ -27,12 +27,14 @@ type site struct {
 	names        convert.Names
 	reach        convert.Reach
 	kept         []keep
-	addressField string                 // See sharedAddressField.
-	mayTrust     bool                   // The listener may get trusted sources, which is settled only after its routes are made.
-	byAddress    map[*server]bool       // These servers have routes that match on the client's address.
-	passedOn     []*directive.Directive // These proxy_set_header lines pass on information from a proxy in front.
-	fromPath     []*directive.Directive // These directives pass on a part of the normalised path.
-	fromSent     []*directive.Directive // These directives use a group of $request_uri.
+	addressField string                     // See sharedAddressField.
+	mayTrust     bool                       // The listener may get trusted sources, which is settled only after its routes are made.
+	byAddress    map[*server]bool           // These servers have routes that match on the client's address.
+	passedOn     []*directive.Directive     // These proxy_set_header lines pass on information from a proxy in front.
+	fromPath     []*directive.Directive     // These directives pass on a part of the normalised path.
+	fromSent     []*directive.Directive     // These directives use a group of $request_uri.
+	varying      map[[2]string]*scope       // It has the block of each name and text with variables in the headers of files.
+	ownerOf      map[*registry.Files]*scope // It has the block that has asked for some files.
 	// keepsSlashes says that servers get a group of $request_uri, which is how nginx is made to keep %2F.
 	keepsSlashes bool
 
@@ -177,6 +179,7 @@ func (s *site) add(p place, r registry.Route) {
 	if name := s.sentScript(r.Files); name != "" {
 		r = s.inPlaceOfSource(p, name)
 	}
+	s.moveVaryingHeaders(&r)
 	finish(&r) // This can take a condition away, so it comes first.
 	if !s.reach.Add(&r) {
 		return

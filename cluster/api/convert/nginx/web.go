@@ -268,7 +268,10 @@ func (c *converter) listenerTLS(socket *socket) *registry.ListenerTLS {
 			if i < len(keys) {
 				key = keys[i]
 			}
-			if strings.Contains(chain.Arg(1), "$") {
+			if name := unsetIn(nil, chain.Arg(1), false); name != "" {
+				c.Say(chain, convert.Lost, unsetVariable(name))
+				continue
+			} else if strings.Contains(chain.Arg(1), "$") {
 				c.Say(chain, convert.Lost, "certificate paths cannot contain variables: add each certificate to the document")
 				continue
 			}
