@@ -21,7 +21,7 @@ type JWTAuth struct {
 	// 32 bytes, or 48 and 64 for the longer hashes (RFC 7518 section 3.2). During a rotation, write a mapping with
 	// a name for each secret. Whoever knows a secret can make tokens, so prefer public keys.
 	Secrets map[string]Secret `json:"secrets" single:"ok" max:"4"`
-	Cookie  string            `json:"cookie" format:"token" max:"64"`          // the cookie that has the token; absent: the token is in Authorization
+	Cookie  string            `json:"cookie" format:"token" max:"64"`          // the cookie that has the token, which must occur only once; absent: the token is in Authorization
 	Issuer  string            `json:"issuer" format:"header_value" max:"1024"` // the required value of the claim iss; absent: any issuer that signs with these keys
 	// Audience has the names of your application at the issuer. The claim aud must have one of these, and "*" stands for any.
 	// Absent: only tokens without that claim pass (RFC 7519 section 4.1.3).
@@ -29,7 +29,8 @@ type JWTAuth struct {
 	Claim    string   `json:"claim" default:"sub" format:"token"` // the claim that names the user
 	// ClaimHeaders are header fields that tell the server other claims, each with the name of its claim. Dots lead into
 	// objects, as in realm_access.roles, and the items of a list are joined by commas. What a client sends in such a field never
-	// reaches the server, even if the token lacks the claim.
+	// reaches the server, even if the token lacks the claim. Conditions of routes and ${header.NAME} still see the client's
+	// field, so never use them to test a claim.
 	ClaimHeaders map[string]string `json:"claim_headers" keys:"header" format:"header_value" max:"32"`
 }
 
@@ -44,14 +45,14 @@ type authOwner struct{ listener, route string }
 
 // purpose returns the purpose for which one of the owner's token secrets is sealed.
 func (o authOwner) purpose(name string) string {
-	purpose := "token secret"
-	if name != single {
-		purpose += " " + name
-	}
+	purpose := "tokens"
 	if o.route != "" {
-		purpose += " of route " + o.route
+		purpose += " at route " + o.route
 	}
-	return purpose + " of listener " + o.listener
+	if purpose += " in listener " + o.listener; name != single {
+		purpose += " (" + name + ")"
+	}
+	return purpose
 }
 
 // jwt checks the rules for several fields of a.JWT together.
@@ -139,7 +140,7 @@ func (a *Auth) mapSecrets(owner authOwner, change func(purpose, secret string) (
 	for _, name := range slices.Sorted(maps.Keys(a.JWT.Secrets)) {
 		changed, err := change(owner.purpose(name), string(a.JWT.Secrets[name]))
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", owner.purpose(name), err)
+			return nil, fmt.Errorf("secret for %s: %w", owner.purpose(name), err)
 		}
 		jwt.Secrets[name] = Secret(changed)
 	}

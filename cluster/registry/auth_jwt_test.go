@@ -5,6 +5,8 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -63,5 +65,34 @@ func TestASealedTokenSecretBelongsToItsRoute(t *testing.T) {
 	}
 	if _, err := ParseWith(open, "d", withTokens("other", keys)); !strings.Contains(fmt.Sprint(err), "another purpose") {
 		t.Errorf("at another route: %v", err)
+	}
+}
+
+func TestASecretIsRotatedByEdits(t *testing.T) {
+	const path = "listeners.web.routes.api.auth.jwt.secrets"
+	secret := "*a: " + rand.Text() + rand.Text() // This is no valid YAML.
+	c, err := Parse("d", withTokens("api", "secrets: {old: "+rand.Text()+rand.Text()+"}"))
+	for _, step := range []struct {
+		edit  Edit
+		names string
+	}{
+		{Edit{Path: path + ".new", Value: secret}, `["new" "old"]`},
+		{Edit{Path: path + ".old", Remove: true}, `["new"]`},
+		{Edit{Path: path, Value: secret}, `[""]`},
+	} {
+		var document []byte
+		if err == nil {
+			document, err = c.Edited(step.edit)
+		}
+		if err == nil {
+			c, err = Parse("d", document)
+		}
+		if err != nil {
+			t.Fatalf("%s: %v", step.edit.Path, err)
+		}
+		all := c.Listeners[0].Routes[0].Auth.JWT.Secrets
+		if got := fmt.Sprintf("%q", slices.Sorted(maps.Keys(all))); got != step.names || all["new"]+all[single] != Secret(secret) {
+			t.Errorf("%s: the names are %s, want %s with the new secret", step.edit.Path, got, step.names)
+		}
 	}
 }

@@ -103,7 +103,7 @@ func TestMapKeys(t *testing.T) {
 		}
 		ordered := name == AccountPurpose("shop") || name == TSIGPurpose("shop")
 		if (name != KeyPurpose("api") || !strings.Contains(key, clear)) && (name != PasswordPurpose("tor1") || key != password) && (!ordered || key != "c2VjcmV0") && (name != RegistryPurpose || !strings.HasPrefix(key, "postgres://")) &&
-			(name != TracingPurpose("Authorization") || !strings.HasPrefix(key, "Basic ")) && (!strings.HasPrefix(name, "token secret of route account of listener ") || key != tokenSecret) {
+			(name != TracingPurpose("Authorization") || !strings.HasPrefix(key, "Basic ")) && (!strings.HasPrefix(name, "tokens at route account in listener ") || key != tokenSecret) {
 			t.Errorf("%s with %s", name, key)
 		}
 		return SealedPrefix + "b25l", nil

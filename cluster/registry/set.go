@@ -146,6 +146,17 @@ func (n *node) find(path string, create bool) (spot, error) {
 			}
 			at = spot{node: &parent.items[i], typ: t.Elem(), remove: func() { parent.items = slices.Delete(parent.items, i, i+1) }}
 			step, next = names[i], after
+		case t.Kind() == reflect.Map && (parent.kind == mappingKind || parent.kind == nullKind):
+			i := slices.IndexFunc(parent.pairs, func(p pair) bool { return strings.EqualFold(p.key, rest) }) // A key may have dots.
+			if i < 0 {
+				if !create {
+					return at, fmt.Errorf("%s is not set", path)
+				}
+				i, parent.kind = len(parent.pairs), mappingKind
+				parent.pairs = append(parent.pairs, pair{key: rest})
+			}
+			at = spot{node: &parent.pairs[i].value, typ: t.Elem(), field: &field{typ: t.Elem()}, remove: func() { parent.pairs = slices.Delete(parent.pairs, i, i+1) }}
+			step, next = rest, ""
 		default:
 			return at, fmt.Errorf("%s: %q is one value, and has no %s", path, strings.TrimSuffix(strings.TrimSuffix(path, rest), "."), step)
 		}
@@ -222,7 +233,7 @@ func typedValue(f *field, text string) (node, error) {
 		if t.Kind() == reflect.Pointer {
 			t = t.Elem()
 		}
-		if t.Kind() == reflect.String {
+		if t.Kind() == reflect.String || f.single && !strings.HasPrefix(strings.TrimSpace(text), "{") {
 			return textNode(text), nil
 		}
 		if t.Kind() == reflect.Slice && !hasNames(t.Elem()) && !strings.HasPrefix(strings.TrimSpace(text), "[") && (isScalar(t.Elem()) || t.Elem().Kind() == reflect.String) {

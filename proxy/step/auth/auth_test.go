@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/proxytest"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
@@ -19,6 +20,10 @@ type request struct {
 }
 
 func (r request) Header(string) ([]byte, bool) { return []byte(r.authorization), r.authorization != "" }
+
+func (r request) Fields() []http1.Field {
+	return []http1.Field{step.Field("Authorization", r.authorization)}
+}
 
 func basic(name, password string) string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(name+":"+password))

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
+	"github.com/pharos-lb/pharos/proxy/step"
 )
 
 func newSecret() []byte { return []byte(rand.Text() + rand.Text() + rand.Text()) }
@@ -44,7 +47,12 @@ func (r withCookie) Cookie(name string) ([]byte, bool) {
 	if name != r.name {
 		return nil, false
 	}
-	return []byte(r.value), true
+	first, _, _ := strings.Cut(r.value, ";")
+	return []byte(first), true
+}
+
+func (r withCookie) Fields() []http1.Field {
+	return append(r.request.Fields(), step.Field("Cookie", r.name+"="+r.value))
 }
 
 func TestATokenInACookieIsTheOnlyOneThatCounts(t *testing.T) {
@@ -52,10 +60,12 @@ func TestATokenInACookieIsTheOnlyOneThatCounts(t *testing.T) {
 	j := NewJWT(Tokens{Secrets: [][]byte{secret}, Cookie: "session", Claim: "sub", Header: "X-User"})
 	bearer := token(t, "", jose.HS256, secret, map[string]any{"sub": "alice", "exp": time.Now().Add(time.Hour).Unix()})
 	for r, want := range map[withCookie]string{
-		{request{}, "session", bearer[len("Bearer "):]}:       "alice",
-		{request{}, "other", bearer[len("Bearer "):]}:         "",
-		{request{authorization: bearer}, "session", "forged"}: "",
-		{request{authorization: bearer}, "", ""}:              "",
+		{request{}, "session", bearer[len("Bearer "):]}:                       "alice",
+		{request{}, "session", bearer[len("Bearer "):] + "; a=session"}:       "alice",
+		{request{}, "session", bearer[len("Bearer "):] + "; session =forged"}: "",
+		{request{}, "other", bearer[len("Bearer "):]}:                         "",
+		{request{authorization: bearer}, "session", "forged"}:                 "",
+		{request{authorization: bearer}, "", ""}:                              "",
 	} {
 		result := j.Request(r)
 		if result.Wait != nil {

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"bytes"
 	"crypto"
 	"net/http"
 	"slices"
@@ -84,9 +85,12 @@ func (j *JWT) Request(r step.Request) step.Result {
 	return inTurn(func() (func() step.Result, step.Refusal) { return j.check(token, c) })
 }
 
-// tokenOf returns the token of a request, or "". It looks in only one place: a server that reads the token again
-// must not find one that was not verified.
+// tokenOf returns the token of a request, or "". It looks in only one place, which must occur only once: a server that
+// reads the token again must not find one that was not verified.
 func (j *JWT) tokenOf(r step.Request) string {
+	if j.places(r.Fields()) > 1 {
+		return ""
+	}
 	if j.Cookie != "" {
 		value, _ := r.Cookie(j.Cookie)
 		return string(value)
@@ -97,6 +101,23 @@ func (j *JWT) tokenOf(r step.Request) string {
 		return ""
 	}
 	return strings.Trim(string(value[len(scheme):]), " ")
+}
+
+// places counts the cookies or the header fields in which a token could be.
+func (j *JWT) places(fields []http1.Field) (n int) {
+	for i := range fields {
+		switch f := &fields[i]; {
+		case j.Cookie == "" && http1.EqualFold(f.Name, "authorization"):
+			n++
+		case j.Cookie != "" && http1.EqualFold(f.Name, "cookie"):
+			for pair := range bytes.SplitSeq(f.Value, []byte(";")) {
+				if name, _, _ := bytes.Cut(pair, []byte("=")); string(bytes.Trim(name, " \t")) == j.Cookie {
+					n++
+				}
+			}
+		}
+	}
+	return n
 }
 
 func (who identity) result() step.Result { return step.Result{User: who.user, RequestEdits: who.edits} }

@@ -26,8 +26,8 @@ func (o settings) agent() (registry.Agent, error) {
 	return a, nil
 }
 
-// agents gives a pool the agent of its servers. all has their settings by their lines.
-func (c *converter) agents(s *section, p *convert.Pool, all map[*directive.Directive]settings) {
+// agents gives a pool the agent of its servers. all has their settings by their lines, and port is that of the listener.
+func (c *converter) agents(s *section, p *convert.Pool, all map[*directive.Directive]settings, port uint16) {
 	lines := slices.DeleteFunc(slices.Clone(s.own), func(d *directive.Directive) bool { _, isServer := all[d]; return !isServer })
 	for _, line := range lines {
 		a, err := all[line].agent()
@@ -39,7 +39,7 @@ func (c *converter) agents(s *section, p *convert.Pool, all map[*directive.Direc
 			p.Agent, p.FailOpen = &a, new(false)
 		case p.Agent.Send != a.Send:
 			c.account.Say(line, convert.Lost, "all agents of a pool must receive the same text: move this server to its own pool")
-		case p.Agent.Port != a.Port && !hasAgentPort(p, line, a.Port):
+		case cmp.Or(c.agentPortOf(p, line, port), p.Agent.Port) != a.Port:
 			c.account.Say(line, convert.Lost, "only a server with an address of its own can have another agent port than its pool: move this one to its own pool")
 		default:
 			p.Agent.Interval = min(p.Agent.Interval, a.Interval)
@@ -57,8 +57,11 @@ func (c *converter) agents(s *section, p *convert.Pool, all map[*directive.Direc
 	}
 }
 
-// hasAgentPort reports whether a line has become a server with a port for its agent. A template has not, nor has a line that
-// was merged into another server.
-func hasAgentPort(p *convert.Pool, line *directive.Directive, port uint16) bool {
-	return line.Words[0] == "server" && slices.ContainsFunc(p.Servers, func(s registry.Server) bool { return s.AgentPort == port })
+// agentPortOf returns the agent's port of the server that a line has become, or has been merged into. It is 0 for a template.
+func (c *converter) agentPortOf(p *convert.Pool, line *directive.Directive, port uint16) uint16 {
+	address, _ := c.serverAddress(line.Arg(2), port)
+	if i, known := c.membersOf(p).at[address]; known && line.Words[0] == "server" {
+		return p.Servers[i].AgentPort
+	}
+	return 0
 }

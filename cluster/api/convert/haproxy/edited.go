@@ -61,7 +61,7 @@ func (b *builder) afterEdits(a *atom) (v truth, sure bool) {
 			return open, false
 		case a.texts == nil:
 			return yes, true
-		case strings.Contains(e.value, "${") || hasMark(e.value):
+		case e.how == byClaim || strings.Contains(e.value, "${") || hasMark(e.value):
 			return open, false
 		case e.how != "set" && (a.compare == registry.CompareFirst || a.compare == registry.CompareFirstItem):
 			return open, false // The added value is the first one only if the client has sent none.

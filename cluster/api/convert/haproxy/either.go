@@ -27,10 +27,13 @@ func (a *atom) isCircumstance() bool { return a.on == down || a.on == fewer || a
 // ofServers makes a condition on how many servers of a backend work.
 func (c *converter) ofServers(name string, values []string) (*formula, error) {
 	f, err := fewerThan(name, values)
+	to := c.backend(name)
+	if err == nil && to != nil && healthOf(healthAtoms(f)[0]).Servers > 1 && c.mergesServers(to) {
+		return nil, unable("the servers of " + name + " that share an address become one, so their pool has fewer servers to count: give each its own address")
+	}
 	if err != nil || c.monitoring {
 		return f, err
 	}
-	to := c.backend(name)
 	if to == nil {
 		return nil, unable("there is no backend " + name + " in the file")
 	}
@@ -47,6 +50,21 @@ func (c *converter) ofServers(name string, values []string) (*formula, error) {
 		return negate(short), nil
 	}
 	return short, nil
+}
+
+// mergesServers reports whether several servers of a backend have one address.
+func (c *converter) mergesServers(s *section) bool {
+	return directive.Once(c.merges, s, func() bool {
+		seen := map[string]bool{}
+		for _, line := range s.ownNamed("server") {
+			address := strings.ToLower(c.expand(line.Arg(2)))
+			if seen[address] {
+				return true
+			}
+			seen[address] = true
+		}
+		return false
+	})
 }
 
 // ofServer makes a condition of srv_is_up, for the only server of a backend.

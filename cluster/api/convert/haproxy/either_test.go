@@ -14,6 +14,8 @@ func TestConditionsOnServersAndOnChance(t *testing.T) {
 		{name: "for later rules, too", rules: "use_backend a if { nbsrv(rest) eq 0 }\nuse_backend b if { path /b }", has: "pool: b, needs: [{pool: rest, servers: 1, spare_pool: a}]"},
 		{name: "the only server", rules: "use_backend a unless { srv_is_up(rest/s) }", has: "spare_pool: a"},
 		{name: "one of two", rules: "use_backend a if { srv_is_up(two/s) }\nbackend two\nserver s 192.0.2.8:80\nserver t 192.0.2.9:80", lost: "cannot test one server"},
+		{name: "servers at one address", rules: "use_backend a if { nbsrv(two) lt 2 }\nbackend two\nserver s 192.0.2.8:80\nserver t 192.0.2.8:80", lost: "fewer servers to count"},
+		{name: "a template at one address", rules: "monitor-uri /up\nmonitor fail if { nbsrv(two) lt 2 }\nbackend two\nserver-template s 2 192.0.2.8:80", lost: "fewer servers to count"},
 		{name: "a backend without servers", rules: "use_backend a if { nbsrv(none) eq 0 }\nbackend none", goes: map[string]string{"h/": "a"}},
 		{name: "a response", rules: "http-request return status 200 content-type text/plain string later if { nbsrv(rest) eq 0 }", has: "body: later"},
 		{name: "a path for monitors", rules: "http-request return status 200 if { path /up } { nbsrv(rest) gt 0 }", has: "needs: [{pool: rest, servers: 1}]"},

@@ -73,6 +73,7 @@ type converter struct {
 	lists        map[string][]string                       // It caches the results of the method patterns.
 	compared     int                                       // It counts the values that have been read for conditions.
 	userlists    map[string][]string
+	merges       map[*section]bool               // See mergesServers.
 	tokenKeys    map[*directive.Directive]string // See hideTokenKey.
 
 	resumptions []resumption
@@ -128,7 +129,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 		forced: map[*directive.Directive]*section{}, writers: map[string][]*directive.Directive{}, elsewhere: map[string]bool{},
 		assigned: map[[2]*directive.Directive][]assignment{}, changed: map[string]string{}, shared: map[string]bool{}, takenOnce: map[string]bool{}, raised: map[string]bool{},
 		written: map[*directive.Directive][]string{}, sendHost: map[*convert.Pool]bool{}, hosted: map[*section]map[string]*section{}, tokenKeys: map[*directive.Directive]string{},
-		raisers: map[*directive.Directive]*banRule{}, allows: map[*directive.Directive]*formula{}, untracked: map[*directive.Directive][]netip.Prefix{},
+		merges: map[*section]bool{}, raisers: map[*directive.Directive]*banRule{}, allows: map[*directive.Directive]*formula{}, untracked: map[*directive.Directive][]netip.Prefix{},
 	}
 	c.account.Budget = &draft.Budget
 	c.env, c.unknowns = environment{draft.System, map[string]string{}}, map[*directive.Directive]error{}
@@ -155,7 +156,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 			}
 		}
 	}
-	for _, change := range []func(){c.dropMisplaced, c.findDispatches, c.respell, c.orderOldRules, c.sharePorts, c.findBans} {
+	for _, change := range []func(){c.hideTokenSources, c.dropMisplaced, c.findDispatches, c.respell, c.orderOldRules, c.sharePorts, c.findBans} {
 		change()
 		c.forgetSearches()
 	}

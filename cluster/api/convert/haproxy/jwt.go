@@ -33,7 +33,10 @@ type tokenTest struct {
 // maxTokenRules bounds how far from the signature's rule the others are looked for.
 const maxTokenRules = 32
 
-// tokenRules returns the rules for the lines of a section that validate tokens. Only the line for the signature has one.
+// maxSubstitutions bounds a chain of variables that are set from each other.
+const maxSubstitutions = 4
+
+// tokenRules returns the rules for the lines of a section that validate tokens. The line for the signature gets the auth.
 func (c *converter) tokenRules(s *section) map[*directive.Directive][]*rule {
 	made := map[*directive.Directive][]*rule{}
 	for i, line := range s.lines() {
@@ -55,7 +58,7 @@ func (c *converter) tokenRules(s *section) map[*directive.Directive][]*rule {
 			}
 		}
 		for _, other := range c.copyClaims(s, i, signature.tokenUse, row.auth) {
-			made[other] = nil
+			made[other] = []*rule{{line: other, when: when, does: setsToClaim(other.Arg(2))}}
 		}
 		c.issuerKey(line, signature.calls[0], row)
 		if row.auth.Audience == nil {
@@ -67,10 +70,6 @@ func (c *converter) tokenRules(s *section) map[*directive.Directive][]*rule {
 				return unable("a route can have only one auth, and an earlier rule already sets it: use auth.forward for several checks")
 			}
 			c.auth = auth
-			for name := range auth.JWT.ClaimHeaders { // Routes change header fields after auth, so an earlier rule would win.
-				c.request.forget(strings.ToLower(name))
-				c.request.remove = slices.DeleteFunc(c.request.remove, func(n string) bool { return strings.EqualFold(n, name) })
-			}
 			return nil
 		}}}}
 	}
@@ -150,8 +149,9 @@ func (c *converter) tokenUse(s *section, line *directive.Directive, among []stri
 // substitute replaces a variable at the beginning of an expression by its value, if that is the same for all
 // requests that among selects.
 func (c *converter) substitute(s *section, line *directive.Directive, among []string, all []call) []call {
+	steps := 0
 	for _, before := range slices.Backward(s.lines()[:slices.Index(s.lines(), line)]) {
-		if all[0].name != "var" || len(all[0].args) != 1 {
+		if all[0].name != "var" || len(all[0].args) != 1 || steps == maxSubstitutions {
 			break
 		}
 		name := all[0].args[0]
@@ -161,8 +161,9 @@ func (c *converter) substitute(s *section, line *directive.Directive, among []st
 		if !begins(before, "http-request", "set-var("+name+")") || len(before.Words) < 3 || len(before.Words) > 3 && !c.sameSelection(s, before, line, among) {
 			break
 		}
-		all = append(calls(before.Arg(2)), all[1:]...)
+		all, steps = append(calls(before.Arg(2)), all[1:]...), steps+1
 	}
+	c.draft.Spend(line.At, (1+steps)*len(s.lines())/32)
 	return all
 }
 

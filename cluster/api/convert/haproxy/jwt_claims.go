@@ -57,6 +57,18 @@ func copiesClaim(line *directive.Directive) bool {
 		(strings.Contains(line.Arg(3), "jwt_payload_query(") || strings.HasPrefix(line.Arg(3), "%[var("))
 }
 
+// byClaim is the kind of an edit whose value is known only after auth, so that no later rule can be given that value.
+const byClaim = "claim"
+
+// setsToClaim returns the action of a line that auth.jwt has taken over. It tells later rules that the field has changed.
+func setsToClaim(name string) action {
+	return action{edits: &edited{how: byClaim, name: name}, change: func(c *changes) error {
+		c.request.forget(strings.ToLower(name)) // Routes change header fields after auth, so an earlier rule would win.
+		c.request.remove = slices.DeleteFunc(c.request.remove, func(n string) bool { return strings.EqualFold(n, name) })
+		return nil
+	}}
+}
+
 // copyClaims adds to auth.jwt the lines after the signature's rule that set header fields to claims of its token, and returns them.
 // It stops at the first other change of the request, which might concern the same field or the condition.
 func (c *converter) copyClaims(s *section, i int, token tokenUse, to *registry.JWTAuth) (taken []*directive.Directive) {

@@ -22,6 +22,31 @@ func (c *converter) hideTokenKey(line *directive.Directive) {
 		if m := tokenKey().FindStringSubmatch(word); m != nil {
 			c.tokenKeys[line], line.Words[i] = strings.Trim(m[2], `"'`), m[1]+"..."+m[3]
 			line.Source = strings.Join(strings.Fields(textOf(line)), " ")
+		} else { // A space or a # has ended the word, so the key may be anywhere behind it.
+			line.Words, line.Source, line.Comments = append(line.Words[:i], "jwt_verify(...)", "}"), "", nil
+			return
+		}
+	}
+}
+
+// hideTokenSources keeps other places of a key out of the report and the comments: old rules that have become comments,
+// and the lines that may give a variable the key.
+func (c *converter) hideTokenSources() {
+	variables := map[string]bool{}
+	for _, key := range c.tokenKeys {
+		variables[key] = isVariable(key)
+	}
+	for _, s := range c.sections {
+		for _, line := range append([]*directive.Directive{s.head}, s.own...) {
+			for i, comment := range line.Comments {
+				if before, _, found := strings.Cut(comment, "jwt_verify("); found {
+					line.Comments[i] = before + "jwt_verify(..."
+				}
+			}
+			name := strings.TrimSuffix(strings.TrimPrefix(line.Arg(1), "set-var("), ")")
+			if len(variables) > 0 && (strings.HasSuffix(line.Words[0], "setenv") || variables[name]) {
+				line.Secret = true
+			}
 		}
 	}
 }
@@ -39,7 +64,7 @@ func (c *converter) issuerKey(line *directive.Directive, verify call, row tokenR
 	case isVariable(key):
 		err = unable("the key comes from a variable: add it as auth.jwt.public_keys or auth.jwt.secrets")
 	case len(algorithms) > 0 && !slices.ContainsFunc(algorithms, func(a string) bool { return !isHMAC(a) }):
-		row.auth.Secrets, err = sharedSecret(key)
+		row.auth.Secrets, err = sharedSecret(key, algorithms)
 	case len(algorithms) == 0 && !keyFile().MatchString(key):
 		err = unable("no rule says whether the key is a file or a shared secret: add it as auth.jwt.public_keys or auth.jwt.secrets")
 	default:
@@ -49,7 +74,7 @@ func (c *converter) issuerKey(line *directive.Directive, verify call, row tokenR
 		c.account.Say(line, convert.Lost, err.Error())
 		return
 	}
-	c.account.Say(line, convert.Converted, "tokens must also have the claims exp and sub, and clients without a valid one get status 401 with the listener's own page")
+	c.account.Say(line, convert.Converted, "tokens must also have the claims exp and sub, they may use each algorithm that fits the key, and clients without a valid one get status 401 with the listener's own page")
 }
 
 var (
@@ -62,12 +87,16 @@ func isVariable(argument string) bool { return variableName().MatchString(argume
 func isHMAC(algorithm string) bool { return strings.HasPrefix(algorithm, "HS") }
 
 // sharedSecret returns the key of an HMAC as auth.jwt.secrets. Its errors do not repeat the key.
-func sharedSecret(key string) (map[string]registry.Secret, error) {
+func sharedSecret(key string, algorithms []string) (map[string]registry.Secret, error) {
+	least := registry.MinTokenSecret
+	for _, name := range algorithms {
+		least = max(least, map[string]int{"HS384": 48, "HS512": 64}[name]) // RFC 7518 section 3.2
+	}
 	switch {
-	case strings.ContainsAny(key, `"'\`) || strings.HasPrefix(key, registry.SealedPrefix):
-		return nil, unable("the import does not read a secret with quotes or backslashes: add it as auth.jwt.secrets")
-	case len(key) < registry.MinTokenSecret || len(key) > registry.MaxTokenSecret:
-		return nil, unable(fmt.Sprintf("a shared secret must have %d to %d bytes: give the issuer a new one, and add it as auth.jwt.secrets", registry.MinTokenSecret, registry.MaxTokenSecret))
+	case strings.ContainsAny(key, `"'\),`) || strings.HasPrefix(key, registry.SealedPrefix):
+		return nil, unable("the import does not read a secret with quotes, backslashes, commas or parentheses, or one before another converter: add it as auth.jwt.secrets")
+	case len(key) < least || len(key) > registry.MaxTokenSecret:
+		return nil, unable(fmt.Sprintf("this shared secret must have %d to %d bytes: give the issuer a new one, and add it as auth.jwt.secrets", least, registry.MaxTokenSecret))
 	}
 	return map[string]registry.Secret{"": registry.Secret(key)}, nil
 }

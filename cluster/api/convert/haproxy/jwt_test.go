@@ -19,6 +19,7 @@ func TestRulesThatValidateTokens(t *testing.T) {
 `
 		signed   = `{ var(txn.bearer),jwt_verify(txn.alg,"issuer.crt") -m int 1 }` + "\n"
 		verified = claims + "http-request deny unless " + signed
+		copied   = verified + "http-request set-header X-Issuer %[var(txn.iss)]\n"
 		issuer   = "http-request deny unless { var(txn.iss) -m str login }\n"
 		other    = "routes cannot match on http_auth_bearer"
 	)
@@ -36,6 +37,10 @@ func TestRulesThatValidateTokens(t *testing.T) {
 		{name: "a cookie", rules: "http-request deny unless { req.cook(id),jwt_verify(ES256,issuer.crt) 1 }", has: "cookie: id"},
 		{name: "a claim of another token", rules: verified + "http-request deny unless { req.cook(id),jwt_payload_query('$.iss') login }", lost: "jwt_payload_query"},
 		{name: "a claim for the server", rules: verified + "http-request set-header X-Issuer %[var(txn.iss)]", has: "X-Issuer: iss"},
+		{name: "a refusal by a copied claim", rules: copied + "http-request deny unless { hdr(x-issuer) login }", lost: "an earlier rule sets this header"},
+		{name: "a refusal by a claim in place of the client's field", rules: "http-request del-header X-Issuer\n" + copied + "http-request deny if { hdr(x-issuer) bad }", lost: "an earlier rule sets this header"},
+		{name: "a backend by a copied claim", rules: copied + "use_backend a if { hdr(x-issuer) login }", lost: "an earlier rule sets this header"},
+		{name: "a copy of a copied claim", rules: copied + "http-request set-header X-Copy %[hdr(x-issuer)]", has: "remove: [X-Copy]", lost: "routes see the value that the client sent"},
 		{name: "a claim before its check", rules: claims + "http-request set-header X-Issuer %[var(txn.iss)]\nhttp-request deny unless " + signed, lost: "http_auth_bearer"},
 		{name: "a claim for some requests", rules: verified + "http-request set-header X-Issuer %[var(txn.iss)] if { path /a }", lost: "http_auth_bearer"},
 		{name: "both kinds of algorithms", rules: verified + "http-request deny unless { var(txn.alg) ES256 HS256 }", lost: other},
@@ -53,6 +58,8 @@ func TestOnlyAuthHasASharedSecretAndNoRouteStaysOpenWithoutIt(t *testing.T) {
 		"HS256," + secret + secret:                      "",
 		"HS256," + secret:                               "must have 32 to",
 		"HS256,'" + secret + `"` + secret + "'":         "with quotes",
+		"HS512," + secret + secret:                      "must have 64 to",
+		"HS256," + secret + secret + "),add(0":          "before another converter",
 		"txn.alg," + secret + secret:                    "no rule says",
 		"RS256," + secret + secret:                      "does not exist",
 		"HS256,proc.a_name_that_is_as_long_as_a_secret": "from a variable",
@@ -69,6 +76,23 @@ func TestOnlyAuthHasASharedSecretAndNoRouteStaysOpenWithoutIt(t *testing.T) {
 		}
 		if _, err := registry.Parse("document", document); strings.Contains(fmt.Sprint(err), "cannot verify tokens") != (lost != "") || lost == "" && err != nil {
 			t.Errorf("%s: the document must be refused only for a missing key: %v", arguments, err)
+		}
+	}
+}
+
+func TestOtherPlacesOfASharedSecretAreNotShown(t *testing.T) {
+	secret := "s" + rand.Text()
+	const deny = "\nhttp-request deny unless { http_auth_bearer,jwt_verify(HS256,"
+	for _, text := range []string{
+		deny + `"${KEY}") 1 }`, "\nhttp-request set-var(txn.key) str(SECRET)" + deny + "txn.key) 1 }", deny + "proc.key) 1 }\nglobal\nset-var proc.key str(SECRET)",
+		"\n# http-request deny unless { http_auth_bearer,jwt_verify(HS256,SECRET) 1 }\nbind :81", deny + " SECRET) 1 }", deny + "a#SECRET) 1 }",
+	} {
+		if text = "listen web\nmode http\nbind :80\nserver a 192.0.2.1:80" + text; strings.Contains(text, "KEY") {
+			text = "global\nsetenv KEY SECRET\n" + text
+		}
+		document, draft, err := convertText(t, []byte(strings.ReplaceAll(text, "SECRET", secret)+"\n"))
+		if all := string(document) + fmt.Sprint(draft.Entries, err); strings.Contains(all, secret) {
+			t.Errorf("%s\nThe secret is shown:\n%s", text, all)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func (c *converter) ofParameter(e sample, texts []text) (*formula, error) {
 	if err != nil || c.ofVariable || !triesEach(e.compare) || url.QueryEscape(e.name) != e.name || !keepWithinValue(value) {
 		return nil, encodedParameter
 	}
-	regex := "(?:.*[&;])?" + regexp.QuoteMeta(e.name) + "=(?:" + value.String() + ")(?:[&;].*)?"
+	regex := "(?:.*[&;?])?" + regexp.QuoteMeta(e.name) + "=(?:" + value.String() + ")(?:[&;?].*)?"
 	inQuery, err := sample{on: wholeQuery}.oneOf([]text{{how: whole, text: regex}})
 	if err != nil {
 		return nil, err
@@ -52,21 +52,21 @@ func (t text) forDecodedParameter() (_ text, possible bool) {
 	return text{t.how, decoded, t.fold}, err == nil
 }
 
-// keepWithinValue changes a regex so that it matches neither & nor a semicolon, which end a value in HAProxy. It
+// keepWithinValue changes a regex so that it matches none of the characters & ; and ?, which end a value in HAProxy. It
 // returns false if the regex has an anchor, since that would then refer to the whole query.
 func keepWithinValue(r *syntax.Regexp) bool {
 	switch r.Op {
 	case syntax.OpBeginText, syntax.OpEndText, syntax.OpBeginLine, syntax.OpEndLine:
 		return false
 	case syntax.OpLiteral:
-		if strings.ContainsAny(string(r.Rune), "&;") {
+		if strings.ContainsAny(string(r.Rune), "&;?") {
 			*r = syntax.Regexp{Op: syntax.OpNoMatch}
 		}
 	case syntax.OpAnyChar, syntax.OpAnyCharNotNL:
 		r.Op, r.Rune = syntax.OpCharClass, []rune{0, '\U0010FFFF'}
 		fallthrough
 	case syntax.OpCharClass:
-		r.Rune = rangesWithout(rangesWithout(r.Rune, '&'), ';')
+		r.Rune = rangesWithout(rangesWithout(rangesWithout(r.Rune, '&'), ';'), '?')
 	}
 	return !slices.ContainsFunc(r.Sub, func(sub *syntax.Regexp) bool { return !keepWithinValue(sub) })
 }

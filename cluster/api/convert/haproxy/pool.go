@@ -145,7 +145,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 		}
 	}
 	c.reconcile(common, all)
-	c.agents(s, p, all)
+	c.agents(s, p, all, port)
 	c.connections(p, common.speech(s, http), spoken)
 	if checked {
 		p.HealthCheck, p.FailOpen = c.check(cmp.Or(common.checkedAs, s), &p.Comments, *common), new(false)

@@ -123,6 +123,7 @@ func TestLessUsualServersAndBinds(t *testing.T) {
 		{name: "one server has an agent", rules: own + agent + "\nserver t 192.0.2.9:80", has: "slow_start: 0s\n    fail_open: false", note: "this has no effect on servers where no agent listens"},
 		{name: "agents at two ports", rules: own + agent + "\nserver t 192.0.2.9:80 agent-check agent-port 98", has: `{name: t, address: "192.0.2.9:80", weight: 1, agent_port: 98}`},
 		{name: "two agents of one server", rules: own + agent + "\nserver t 192.0.2.8:80 agent-check agent-port 98", lost: "with an address of its own"},
+		{name: "the agent of a merged server", rules: own + agent + "\nserver t 192.0.2.9:80 agent-check agent-port 98\nserver u 192.0.2.8:80 agent-check agent-port 98", lost: "with an address of its own"},
 		{name: "two texts for agents", rules: own + agent + "\nserver t 192.0.2.9:80 agent-check agent-port 99 agent-send x", lost: "the same text"},
 		{name: "an agent on another machine", rules: own + agent + " agent-addr 192.0.2.99", lost: "set check_address"},
 		{name: "an agent that is not asked", rules: own + "server s 192.0.2.8:80 agent-port 99"},

@@ -93,7 +93,7 @@ func (b *builder) withEarlierValues(r *rule) *rule {
 			continue
 		}
 		reason := fmt.Sprintf("this rule reads a value that line %d changes, but routes see the value that the client sent", before.line.At.Line)
-		if e != nil && e.how == "set" && hasFilters(e.value) {
+		if claim := before.does.edits; e != nil && e.how == "set" && (hasFilters(e.value) || claim != nil && claim.how == byClaim) {
 			if removes, ok := b.c.removeInstead(r.line, e.name, reason); ok {
 				return &rule{line: r.line, when: r.when, does: removes}
 			}

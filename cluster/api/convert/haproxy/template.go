@@ -92,6 +92,9 @@ func (c *converter) joinTemplates(s *section) {
 		if !alone && weight > allowed.Weight.High || count*o.most > allowed.ServerRequests.High {
 			continue
 		}
+		if count > 1 {
+			c.merges[s] = true
+		}
 		if count > 1 && !alone {
 			words = append(words, "weight", strconv.Itoa(weight))
 		}

@@ -124,6 +124,9 @@ func (c *converter) inURI(w *rewriting) (*formula, error) {
 		if w.part || w.sure || strings.Count(w.with, "?") > 1 || takesQuestionMark(parsed) || uses > 1 || uses == 1 && !last || ended != nil && ended != parsed {
 			return nil, notQuery
 		}
+		if strings.Contains(w.with[strings.Index(w.with, "?"):], `\`) {
+			c.account.Also(w.line, "a part of the path that moves into the query gets & + = ; and brackets percent-encoded")
+		}
 		if w.intoQuery = true; uses == 1 {
 			w.with += "?${query}" // The last group has the old query too. A route leaves out the question mark before an empty one.
 		} else if ended == nil {
