@@ -136,12 +136,8 @@ func (s *site) divertedByServer(paths string) (regexes []string) {
 	for _, d := range steps {
 		operator, text := "~", d.Arg(1)
 		if d.Name() == "if" {
-			words := slices.DeleteFunc(slices.Clone(d.Args()), func(word string) bool { return word == "(" || word == ")" })
-			if len(words) != 3 || !d.Has("return", "rewrite") || !slices.Contains([]string{"$uri", "$document_uri"}, strings.TrimPrefix(words[0], "(")) {
+			if operator, text = testOfPath(d); operator == "" || !d.Has("return", "rewrite") {
 				continue
-			}
-			if operator, text = words[1], words[2]; d.Arg(len(d.Words)-1) != ")" {
-				text = strings.TrimSuffix(text, ")")
 			}
 		}
 		if operator == "=" {

@@ -28,7 +28,8 @@ func (s *site) firewall(at *scope) *registry.WAF {
 		s.Say(on, convert.NotNeeded, "ModSecurity is turned off here, or has no rules")
 		return nil
 	}
-	key := fmt.Sprintf("%p", on)
+	longest := s.bodyLimit(at)
+	key := fmt.Sprintf("%p %d", on, longest)
 	for _, d := range sources {
 		key += fmt.Sprintf(" %p", d)
 	}
@@ -38,7 +39,7 @@ func (s *site) firewall(at *scope) *registry.WAF {
 		for _, d := range sources {
 			rules.readSource(d)
 		}
-		w = rules.finish(on)
+		w = rules.finish(on, longest)
 		s.firewalls[key] = w
 	}
 	return w

@@ -40,6 +40,14 @@ func TestModSecurityBecomesAWAF(t *testing.T) {
 			name: "uploads have a higher limit", never: "beyond_limits: block", lost: "inspects the first 131072 bytes",
 			server: inline("SecRuleEngine On\nSecRequestBodyAccess On\nSecRequestBodyLimit 13107200\nSecRequestBodyNoFilesLimit 131072"),
 		},
+		{name: "an own rule has a recommended id", server: inline(`SecRule ARGS:a "@streq 1" "id:200001,deny"`), lost: "reserved"},
+		{name: "an operator looks like an id", server: inline(`SecRule ARGS:a "@contains id:200001" "id:5,deny"`), want: []string{"id:5,deny"}},
+		{name: "an own file has a name of the core", server: "modsecurity on; modsecurity_rules_file modsecurity/REQUEST-910-OWN.conf;" + root, want: []string{"id:7,"}},
+		{name: "text behind a value", server: inline("SecRuleEngine On # since May"), want: []string{"mode: block"}, lost: "does not know this value"},
+		{name: "a rule turns blocking on", server: inline(`SecRule ARGS:a 1 "id:2,pass,ctl:ruleEngine=On"`), lost: "cannot turn blocking on"},
+		{name: "a regex looks ahead", server: inline(`SecRule ARGS:a "@rx ^(?!2)" "id:2,deny"`), lost: "rules cannot use (?!"},
+		{name: "only nginx limits bodies", server: inline("SecRuleEngine On\nSecRequestBodyAccess On"), want: []string{"max_body: 1048576"}},
+		{name: "nothing limits bodies", server: "client_max_body_size 0;" + inline("SecRuleEngine On\nSecRequestBodyAccess On"), lost: "inspects the first 4194304 bytes"},
 		{name: "a file includes itself", server: "modsecurity on; modsecurity_rules_file modsecurity/endless.conf;" + root, lost: "includes itself"},
 	})
 }

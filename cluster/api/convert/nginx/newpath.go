@@ -99,6 +99,9 @@ func (s *site) byNewPath(p place, d *directive.Directive, now region) bool {
 		if s.budget--; s.budget < 0 {
 			break
 		}
+		if p.files != nil && p.entered != nil && (deniesOthers(p.entered.scope, t.scope) || refusesReading(t.scope)) {
+			s.Say(d, convert.Lost, sameRules)
+		}
 		part := p
 		for _, pattern := range t.patterns {
 			part, _ = part.meeting(registry.When{Text: text, Regex: pattern})
@@ -174,7 +177,8 @@ func (s *site) onlyServer(at *scope, p place, last string) *location {
 		return !own.exact && !s.overlaps.of(l.pattern(), longer+"|"+withoutSuffix(m[2])).first
 	}
 	all := s.takers(now, had)
-	if len(all) != 1 || !hasServers(all[0].location) || all[0].Directive == at.Directive || len(s.divertedByServer(now.whole)) > 0 {
+	if len(all) != 1 || !hasServers(all[0].location) || all[0].Directive == at.Directive || len(s.divertedByServer(now.whole)) > 0 ||
+		s.decidesAgain(!strings.HasSuffix(target, "?${query}")) {
 		return nil
 	}
 	return all[0].location

@@ -21,7 +21,7 @@ func (s *site) goOn(from, to *scope, p place, d *directive.Directive) {
 	s.depth++
 	defer func() { s.depth-- }()
 	first, second := loginOf(from), loginOf(to)
-	if second != "" && second != first && (first != "" || p.files != nil) || deniesOthers(from, to) && p.files != nil {
+	if second != "" && second != first && (first != "" || p.files != nil) || (deniesOthers(from, to) || refusesReading(to)) && p.files != nil {
 		s.Say(d, convert.Lost, sameRules)
 	}
 	for _, name := range []string{"limit_req", "limit_conn"} {
@@ -54,10 +54,16 @@ func demandsMore(from, to *scope) bool {
 	return second != "" && second != first || deniesOthers(from, to)
 }
 
-// rewrittenAgain reports a try_files whose last path a rewrite of the server changes: nginx begins anew with that path.
+// rewrittenAgain reports a try_files whose last path a rewrite or an if of the server concerns: nginx begins anew with that path.
 func (s *site) rewrittenAgain(d *directive.Directive, path string) {
 	if isPath(path) && rewrites(s.server.Directive, path) {
 		s.Say(d, convert.Lost, "nginx applies the server block's rewrites to "+path+": use the rewritten path here")
+	}
+	for _, step := range s.server.All("if") {
+		operator, text := testOfPath(step)
+		if plain, not := strings.CutPrefix(operator, "!"); isPath(path) && operator != "" && step.Has("return", "rewrite") && (fixed(path, plain, text) == every) != not {
+			s.Say(d, convert.Lost, "nginx applies the server block's if to "+path+" too, but Pharos does not apply it to a fallback: write that answer here")
+		}
 	}
 }
 
@@ -128,4 +134,49 @@ func (s *site) isForServers(l *location) bool {
 		})
 	}
 	return !leads(s.server.Directive) && !slices.ContainsFunc(s.server.list("error_page"), leads)
+}
+
+// testOfPath returns the operator and the value of an if that compares $uri. Both are empty for any other if.
+func testOfPath(d *directive.Directive) (operator, text string) {
+	words := slices.DeleteFunc(slices.Clone(d.Args()), func(word string) bool { return word == "(" || word == ")" })
+	if len(words) != 3 || !slices.Contains([]string{"$uri", "$document_uri"}, strings.TrimPrefix(words[0], "(")) {
+		return "", ""
+	}
+	if d.Arg(len(d.Words)-1) != ")" {
+		return words[1], strings.TrimSuffix(words[2], ")")
+	}
+	return words[1], words[2]
+}
+
+// decidesAgain reports whether the server block may decide otherwise when nginx runs it again for a new path, in a way
+// that divertedByServer does not see. newQuery says that the query changes too.
+func (s *site) decidesAgain(newQuery bool) bool {
+	steps := s.server.All("if", "set")
+	if !slices.ContainsFunc(steps, func(d *directive.Directive) bool { return d.Has("return", "rewrite") }) {
+		return false
+	}
+	seen := map[string]bool{}
+	var changes func(word string) bool
+	changes = func(word string) bool {
+		s.draft.Spend(s.server.At, 1)
+		return slices.ContainsFunc(pieces(word), func(one piece) bool {
+			name := one.variable
+			if m := s.maps["$"+name]; m != nil && !seen[name] {
+				seen[name] = true
+				return changes(m.Arg(1))
+			}
+			return name == "uri" || name == "document_uri" || name == "request_filename" ||
+				newQuery && (name == "args" || name == "query_string" || name == "is_args" || strings.HasPrefix(name, "arg_"))
+		})
+	}
+	return slices.ContainsFunc(steps, func(d *directive.Directive) bool {
+		operator, _ := testOfPath(d)
+		return (operator == "" || d.Has("set")) && slices.ContainsFunc(d.Args(), changes)
+	})
+}
+
+// refusesReading reports whether a location can refuse a GET by its method.
+func refusesReading(l *scope) bool {
+	except := l.own("limit_except")
+	return except != nil && except.Has("deny", "auth_basic") && !slices.ContainsFunc(except.Args(), func(m string) bool { return strings.EqualFold(m, "GET") })
 }

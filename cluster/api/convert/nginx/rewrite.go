@@ -171,17 +171,20 @@ func (p place) rewritten() region {
 	if groups[normalPath] = groups["${path}"]; strings.HasSuffix(path, "${path}") && path != "${path}" {
 		groups["${path}"] = "/.*" // The client may have spelled it in any way, and nginx has the query behind it.
 	}
-	var look func(*syntax.Regexp)
-	look = func(re *syntax.Regexp) {
-		if re.Op == syntax.OpCapture {
-			groups["$"+strconv.Itoa(re.Cap)] = "(?:" + withoutGroups(re.Sub[0].String()) + ")"
+	var look func(re *syntax.Regexp, optional string)
+	look = func(re *syntax.Regexp, optional string) {
+		switch {
+		case re.Op == syntax.OpCapture:
+			groups["$"+strconv.Itoa(re.Cap)] = "(?:" + withoutGroups(re.Sub[0].String()) + ")" + optional
+		case re.Op == syntax.OpQuest, re.Op == syntax.OpStar, re.Op == syntax.OpAlternate, re.Op == syntax.OpRepeat && re.Min == 0:
+			optional = "?" // A group that takes no part in the match is empty.
 		}
 		for _, sub := range re.Sub {
-			look(sub)
+			look(sub, optional)
 		}
 	}
 	if tree, err := syntax.Parse(p.region.whole, syntax.Perl); err == nil {
-		look(tree)
+		look(tree, "")
 	}
 	whole, end := "", 0
 	for _, m := range variableText().FindAllStringIndex(path, -1) {

@@ -3,6 +3,7 @@ package nginx
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -45,13 +46,17 @@ type statement struct {
 var (
 	chainsOn = convert.Pattern(`(?i)[",]\s*chain\s*(?:[,"]|$)|\schain$`)
 	ruleID   = convert.Pattern(`\bid:\s*'?(\d+)`)
+	// lastArgument finds the actions of a rule, which can have quotes behind a backslash.
+	lastArgument = convert.Pattern(`\s("(?:[^"\\]|\\.)*"|\S+)$`)
+	// recommended finds the rules of ModSecurity's own file and the version of the core rule set, which Pharos has built in.
+	recommended = convert.Pattern(`(?i)^SecAction\s.*crs_setup_version|^SecRule\s+"?(?:REQUEST_HEADERS:Content-Type\s.*requestBodyProcessor|REQBODY_ERROR|MULTIPART_|TX:/\^MSC_|&ARGS\s)`)
 	// coreFile finds the files of the core rule set, except the two that are meant for the operator's exclusions.
 	coreFile      = convert.Pattern(`^(?:REQUEST|RESPONSE)-9(?:0[1-9]|[1-8]\d)[-.]|^REQUEST-999-COMMON-`)
 	coreDirectory = convert.Pattern(`(?i)(?:crs|coreruleset).*/rules/[^/]*\*[^/]*$`)
 	paranoia      = convert.Pattern(`(?i)setvar:'?tx\.(?:blocking_)?paranoia_level=([1-4])\b`)
-	// beyondRules finds what needs files, other servers, or values that outlast a request.
+	// beyondRules finds what needs files, other servers, values that outlast a request, or a regex that looks around.
 	beyondRules = convert.Pattern(`(?i)@(?:rbl|inspectfile|geolookup|pmfromfile|pmf|ipmatchfromfile|ipmatchf|fuzzyhash|validateschema|validatedtd|verifycc|verifyssn)\b|` +
-		`\b(?:initcol|setsid|setuid|exec):|\bsetvar:'?!?(?:ip|session|user|global|resource)\.|^SecRule\s+"?&?(?:ip|session|user|global|resource|geo):`)
+		`\(\?<?[=!]|\bsanitise[a-z]+|\b(?:initcol|setsid|setuid|exec):|\bsetvar:'?!?(?:ip|session|user|global|resource)\.|^SecRule\s+"?&?(?:ip|session|user|global|resource|geo):`)
 	forResponse = convert.Pattern(`(?i)\bphase:\s*'?(?:3|4|response)\b`)
 	// idleSetting finds the settings for logs, temporary files and the engine's own limits.
 	idleSetting = convert.Pattern(`^sec(?:audit|debug|tmp|upload|pcre|datadir|statusengine|unicodemapfile|collectiontimeout|componentsignature|argumentslimit|` +
@@ -119,7 +124,7 @@ func (r *secRules) include(pattern string, optional bool) {
 	}
 	for _, name := range names {
 		r.draft.Spend(r.source.At, 10)
-		if coreFile().MatchString(filepath.Base(name)) {
+		if r.isCore(name) {
 			r.core = true
 			continue
 		}
@@ -136,6 +141,19 @@ func (r *secRules) include(pattern string, optional bool) {
 		delete(r.open, name)
 	}
 }
+
+// isCore reports whether a file belongs to the core rule set. Operators give their own files such names too, to decide the order.
+func (r *secRules) isCore(name string) bool {
+	if !coreFile().MatchString(filepath.Base(name)) {
+		return false
+	}
+	text, err := r.draft.ReadFile(name)
+	r.draft.Spend(r.source.At, len(text)/200)
+	return err != nil || strings.Contains(string(text), "OWASP_CRS")
+}
+
+// settingValues matches the values of the settings that the import reads.
+var settingValues = convert.Pattern(`^(?:secruleengine (?:on|off|detectiononly)|\w+access (?:on|off)|\w+limit \d+|\w+limitaction (?:reject|processpartial))$`)
 
 // read converts the statements of a text, which begins behind some lines of a file.
 func (r *secRules) read(file, text string, before int) {
@@ -162,7 +180,10 @@ func (r *secRules) convert(file, text string) (why string) {
 		}
 		r.include(value, name != "include")
 	case "secruleengine", "secrequestbodyaccess", "secresponsebodyaccess", "secrequestbodylimit", "secrequestbodynofileslimit", "secrequestbodylimitaction":
-		r.settings[name] = strings.ToLower(value)
+		if r.settings[name] = strings.ToLower(value); !settingValues().MatchString(name + " " + r.settings[name]) {
+			r.partly = true // The line may turn the engine on.
+			return "the import does not know this value of " + words[0] + ": write only the value on its line"
+		}
 	case "secdefaultaction": // The core rule set of Pharos has its own, and a phase can have only one.
 		if !slices.Contains(strings.Split(strings.ReplaceAll(value, " ", ""), ","), "pass") {
 			return "the default action is always pass, and the score of all rules decides: write deny in your own rules"
@@ -183,13 +204,14 @@ func (r *secRules) convert(file, text string) (why string) {
 // rule converts a SecRule or a SecAction.
 func (r *secRules) rule(text string) (why string) {
 	id := 0
-	if m := ruleID().FindStringSubmatch(text); m != nil {
+	first, _, _ := strings.Cut(text, "\n")
+	if m := ruleID().FindStringSubmatch(lastArgument().FindString(strings.TrimSpace(first))); m != nil {
 		id, _ = strconv.Atoi(m[1])
 	}
 	switch level := paranoia().FindStringSubmatch(text); {
-	case id >= 200000 && id <= 200007, id == 900990: // These are the recommended rules, and the version of the core rule set.
+	case (id >= 200000 && id <= 200007 || id == 900990) && recommended().MatchString(text):
 		return ""
-	case id >= 200010 && id <= 200012, id >= 901000 && id <= 989999:
+	case id >= 200000 && id <= 200007, id == 900990, id >= 200010 && id <= 200012, id >= 901000 && id <= 989999:
 		return fmt.Sprintf("the id %d is reserved for the built-in rules: give this rule another one", id)
 	case level != nil && strings.EqualFold(strings.Fields(text)[0], "SecAction") && strings.Count(text, "setvar:") == 1:
 		r.waf.Paranoia, _ = strconv.Atoi(level[1])
@@ -215,8 +237,9 @@ func (r *secRules) keep(text string) (why string) {
 // withoutCore removes the core rule set, which Pharos always loads.
 const withoutCore = "SecRuleRemoveById 901000-989999\n"
 
-// finish returns the waf, or nil if the engine is off. on is the line that turns ModSecurity on.
-func (r *secRules) finish(on *directive.Directive) *registry.WAF {
+// finish returns the waf, or nil if the engine is off. on is the line that turns ModSecurity on, and longest is
+// nginx's own limit for bodies, or 0 for none.
+func (r *secRules) finish(on *directive.Directive, longest int64) *registry.WAF {
 	w := &r.waf
 	notes := []string{"Pharos inspects only requests for servers and files"}
 	switch engine := r.settings["secruleengine"]; {
@@ -241,28 +264,33 @@ func (r *secRules) finish(on *directive.Directive) *registry.WAF {
 	}
 	w.Rules, w.Responses = r.own.String(), w.Responses || r.core && r.settings["secresponsebodyaccess"] == "on"
 	r.Say(on, convert.Converted, strings.Join(notes, "; "))
-	r.bodyLimit(on)
+	if w.Mode != registry.WAFBlock && strings.Contains(strings.ToLower(w.Rules), "ctl:ruleengine=on") {
+		r.Say(on, convert.Lost, "a rule cannot turn blocking on: give the routes that it is for a waf with mode block")
+	}
+	r.bodyLimit(on, longest)
 	return w
 }
 
 // bodyLimit converts the limits for bodies. ModSecurity has a second one for bodies with files, which a waf lacks.
-func (r *secRules) bodyLimit(on *directive.Directive) {
-	whole, _ := strconv.Atoi(r.settings["secrequestbodylimit"])
-	withoutFiles, _ := strconv.Atoi(r.settings["secrequestbodynofileslimit"])
-	limit := cmp.Or(min(whole, withoutFiles), whole, withoutFiles)
-	if limit <= 0 || r.settings["secrequestbodyaccess"] != "on" {
+func (r *secRules) bodyLimit(on *directive.Directive, longest int64) {
+	if r.settings["secrequestbodyaccess"] != "on" {
 		return
 	}
+	whole, _ := strconv.Atoi(r.settings["secrequestbodylimit"])
+	withoutFiles, _ := strconv.Atoi(r.settings["secrequestbodynofileslimit"])
+	arrives := int(cmp.Or(longest, math.MaxInt64))
+	limit := cmp.Or(min(whole, withoutFiles), whole, withoutFiles, arrives)
 	inspected := min(max(limit, leastInspected), mostInspected)
 	if inspected != usuallyInspected {
 		r.waf.MaxBody = inspected
 	}
+	partial := r.settings["secrequestbodylimitaction"] == "processpartial"
 	switch {
-	case r.waf.Mode != registry.WAFBlock || r.settings["secrequestbodylimitaction"] == "processpartial":
+	case r.waf.Mode != registry.WAFBlock, partial && inspected >= limit:
 	case inspected == whole:
 		r.waf.BeyondLimits = registry.WAFBeyondBlock
-	default:
-		r.Say(on, convert.Lost, fmt.Sprintf("ModSecurity refuses a body beyond its limits, but the waf inspects the first %d bytes and passes the rest: "+
+	case inspected < arrives:
+		r.Say(on, convert.Lost, fmt.Sprintf("ModSecurity inspects or refuses longer bodies, but the waf inspects the first %d bytes and passes the rest: "+
 			"set beyond_limits to block, if no upload is larger than max_body", inspected))
 	}
 }
