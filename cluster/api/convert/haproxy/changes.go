@@ -250,6 +250,9 @@ func (c *converter) editTo(how, name, value string, response bool) (action, stri
 	case "connection", "content-length", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade", "http2-settings":
 		return action{}, "Pharos sets this header itself", nil
 	case "host":
+		if !strings.Contains(value, "$") {
+			value = strings.ToLower(value) // A document has hosts in lower case, which means the same (RFC 9110 section 4.2.3).
+		}
 		if err := fits("host_field", value); how == "set" && !response && err != nil {
 			return action{}, "", err
 		}
