@@ -54,6 +54,9 @@ func (all *definitions) add(block []*directive.Directive) {
 func (all *definitions) advice(text string) string {
 	for _, one := range pieces(text) {
 		name := strings.ToLower(one.variable)
+		if strings.Contains(text, "$"+one.variable+" has no equivalent") && inEnvironment().MatchString("$"+one.variable) && one.variable == strings.ToUpper(name) {
+			return "; if this is a template, " + unsetVariable(one.variable)
+		}
 		if _, known := direct[name]; known || one.variable == strings.ToUpper(name) || all.names[name] || ofModules().MatchString(name) || ownVariables().MatchString(name) {
 			continue
 		}

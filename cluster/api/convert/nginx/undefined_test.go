@@ -10,6 +10,7 @@ func TestALossNamesAVariableThatNothingDefines(t *testing.T) {
 	checkConversions(t, []conversion{
 		{name: "a part of a configuration", server: header, lost: "no imported line defines $final_id: import the main file"},
 		{name: "an include is missing", server: "include /etc/missing.conf; location / { proxy_pass http://$app; }", lost: "defines $app: it may be in /etc/missing.conf"},
+		{name: "a template", server: "return 301 https://${PHAROS_SITE}/;", lost: "if this is a template, set the environment variable PHAROS_SITE"},
 	})
 	for _, text := range []string{
 		"server { location / { proxy_set_header X-Id $connection;" + withPass + "} }",
