@@ -68,6 +68,30 @@ func TestASealedTokenSecretBelongsToItsRoute(t *testing.T) {
 	}
 }
 
+func TestEditsOfTheEntriesOfAMapping(t *testing.T) {
+	const path = "listeners.web.routes.api.auth.jwt."
+	secret := "s" + rand.Text() + rand.Text()
+	c, err := Parse("d", withTokens("api", "secrets: "+secret+", claim_headers: {X-Role: role}"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for want, e := range map[string]Edit{
+		"<nil>":              {Path: path + "claim_headers.x-role", Remove: true},
+		"is not set":         {Path: path + "claim_headers.X-Id", Remove: true},
+		"ends with a dot":    {Path: path + "claim_headers.X-Id.", Value: "id"},
+		"to a mapping first": {Path: path + "secrets.new", Value: secret},
+		"cannot be read":     {Path: path + "secrets", Value: "{old: " + secret},
+	} {
+		document, err := c.Edited(e)
+		if err == nil {
+			_, err = Parse("d", document)
+		}
+		if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, secret[:20]) {
+			t.Errorf("%s: got %s, want %q without the secret", e.Path, got, want)
+		}
+	}
+}
+
 func TestASecretIsRotatedByEdits(t *testing.T) {
 	const path = "listeners.web.routes.api.auth.jwt.secrets"
 	secret := "*a: " + rand.Text() + rand.Text() // This is no valid YAML.

@@ -222,7 +222,7 @@ func ReplacedPrefix(regex, path string) (from, to string, ok bool) {
 
 // BodyEdit replaces texts in the bodies of responses, as sub_filter of nginx does. Servers are asked not to
 // compress these bodies. A body that they compress anyway stays unchanged, and so does a partial body (status
-// 206). A changed response has no ETag and no Last-Modified.
+// 206) of a server. A changed response has no ETag and no Last-Modified.
 type BodyEdit struct {
 	// Replace lists the replacements. If several match at the same position, the first in the list applies.
 	// Inserted text is not searched again.

@@ -155,8 +155,15 @@ func (n *node) find(path string, create bool) (spot, error) {
 				i, parent.kind = len(parent.pairs), mappingKind
 				parent.pairs = append(parent.pairs, pair{key: rest})
 			}
-			at = spot{node: &parent.pairs[i].value, typ: t.Elem(), field: &field{typ: t.Elem()}, remove: func() { parent.pairs = slices.Delete(parent.pairs, i, i+1) }}
-			step, next = rest, ""
+			whole := at.remove
+			at = spot{node: &parent.pairs[i].value, typ: t.Elem(), field: &field{typ: t.Elem()}, remove: func() {
+				if parent.pairs = slices.Delete(parent.pairs, i, i+1); len(parent.pairs) == 0 {
+					whole() // A document has no empty mappings.
+				}
+			}}
+			step, next = strings.TrimSuffix(rest, "."), ""
+		case t.Kind() == reflect.Map:
+			return at, fmt.Errorf("%s: %q is one value without a name: set it to a mapping first, such as '{old: A, new: B}'", path, strings.TrimSuffix(path, "."+rest))
 		default:
 			return at, fmt.Errorf("%s: %q is one value, and has no %s", path, strings.TrimSuffix(strings.TrimSuffix(path, rest), "."), step)
 		}
@@ -242,7 +249,7 @@ func typedValue(f *field, text string) (node, error) {
 	}
 	read, faults := readDocument([]byte("value: " + text))
 	if len(faults) > 0 {
-		return node{}, fmt.Errorf("the value %s cannot be read: %s", quote(shorten(text)), faults[0].Message)
+		return node{}, fmt.Errorf("the value cannot be read: %s", faults[0].Message) // It is not repeated, since it may have a secret.
 	}
 	if len(read.pairs) != 1 || read.pairs[0].value.kind == nullKind {
 		return node{}, errors.New("the value is empty: to remove it, use unset")
