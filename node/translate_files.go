@@ -7,6 +7,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 	"github.com/pharos-lb/pharos/proxy/step/compress"
 	"github.com/pharos-lb/pharos/proxy/step/files"
+	"github.com/pharos-lb/pharos/proxy/step/replace"
 )
 
 // filesStep returns the step that serves static files.
@@ -18,6 +19,9 @@ func filesStep(r registry.Route, f registry.Files) *files.Step {
 	s.DefaultType, s.Scripts = f.DefaultType, f.Scripts
 	if r.FastCGI != nil {
 		s.Withheld = ".php" // A forgotten key must not publish the passwords in a script.
+	}
+	if w := r.Rewrite; w != nil && w.ResponseBody != nil {
+		s.Changed = replace.Patterns(w.ResponseBody.Types)
 	}
 	s.Pass = r.PassesMissingFiles()
 	if f.Index != "none" && f.Index != "" {

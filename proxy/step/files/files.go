@@ -38,6 +38,9 @@ type Step struct {
 	Headers []http1.Field // added to responses with a file
 	// FallbackHeaders are added to those with Fallback in place of Headers; nil: there are no others.
 	FallbackHeaders []http1.Field
+	// Changed has the media types whose bodies another step changes, in which * stands for any text. Such a file is always
+	// sent whole, since that step leaves a part as it is.
+	Changed []string
 	// Pass sends requests that match no file to a server.
 	Pass bool
 	From Store

@@ -51,9 +51,15 @@ func (r *recorder) fields() []http1.Field {
 
 var varies = []http1.Field{step.Field("Vary", "Accept-Encoding")}
 
+// isChanged reports whether another step changes the body of a file.
+func (s *Step) isChanged(name string) bool {
+	kind, _, _ := strings.Cut(strings.ToLower(typeOf(name, s.DefaultType)), ";")
+	return slices.ContainsFunc(s.Changed, func(pattern string) bool { return step.Like(kind, pattern) })
+}
+
 // respond makes the response of a file.
 func (s *Step) respond(q *asked, f *File, name string, coding compress.Coding) step.Result {
-	if q.head || strings.Contains(q.fields.Get("Range"), ",") {
+	if ranges := q.fields.Get("Range"); q.head || strings.Contains(ranges, ",") || ranges != "" && s.isChanged(name) {
 		q.fields.Del("Range") // Range applies only to GET (section 14.2), and a request for several ranges may be ignored
 	}
 	to, own := &recorder{status: http.StatusOK}, f.whole

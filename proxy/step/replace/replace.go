@@ -31,13 +31,18 @@ type text struct {
 	anyCase, once bool
 }
 
-// New returns the step for responses of some media types, which may have a * for any text.
-func New(types []string, texts []Text) *Step {
-	s := &Step{}
+// Patterns returns media types in the form for [step.Like].
+func Patterns(types []string) (all []string) {
 	for _, t := range types {
 		t, _, _ = strings.Cut(strings.ToLower(t), ";") // parameters, such as a charset, do not matter
-		s.types = append(s.types, strings.TrimSpace(t))
+		all = append(all, strings.TrimSpace(t))
 	}
+	return all
+}
+
+// New returns the step for responses of some media types, which may have a * for any text.
+func New(types []string, texts []Text) *Step {
+	s := &Step{types: Patterns(types)}
 	for _, t := range texts {
 		one := text{from: []byte(t.From), to: []byte(t.To), anyCase: t.IgnoreCase, once: t.Once}
 		if one.anyCase {

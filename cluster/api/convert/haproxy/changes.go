@@ -32,7 +32,8 @@ type changes struct {
 	titleCase bool
 	limits    []registry.RouteLimit
 	auth      *registry.Auth
-	users     string // It names the users of auth, in the same form as an atom with the subject user.
+	claimed   []string // auth sets these header fields to claims. The names are in lower case.
+	users     string   // It names the users of auth, in the same form as an atom with the subject user.
 	compress  *registry.Compress
 	pages     []registry.ErrorPage
 	retryOn   []int

@@ -63,6 +63,7 @@ const byClaim = "claim"
 // setsToClaim returns the action of a line that auth.jwt has taken over. It tells later rules that the field has changed.
 func setsToClaim(name string) action {
 	return action{edits: &edited{how: byClaim, name: name}, change: func(c *changes) error {
+		c.claimed = append(c.claimed, strings.ToLower(name))
 		c.request.forget(strings.ToLower(name)) // Routes change header fields after auth, so an earlier rule would win.
 		c.request.remove = slices.DeleteFunc(c.request.remove, func(n string) bool { return strings.EqualFold(n, name) })
 		return nil

@@ -2,6 +2,7 @@ package haproxy
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -32,20 +33,23 @@ func (c *converter) hideTokenKey(line *directive.Directive) {
 // hideTokenSources keeps other places of a key out of the report and the comments: old rules that have become comments,
 // and the lines that may give a variable the key.
 func (c *converter) hideTokenSources() {
-	variables := map[string]bool{}
-	for _, key := range c.tokenKeys {
-		variables[key] = isVariable(key)
+	byVariable := slices.ContainsFunc(slices.Collect(maps.Values(c.tokenKeys)), isVariable)
+	marks := []string{"jwt_verify("} // What follows one of these is hidden.
+	if len(c.tokenKeys) > 0 {
+		marks = append(marks, "setenv")
+	}
+	if byVariable {
+		marks = append(marks, "set-var")
 	}
 	for _, s := range c.sections {
 		for _, line := range append([]*directive.Directive{s.head}, s.own...) {
-			for i, comment := range line.Comments {
-				if before, _, found := strings.Cut(comment, "jwt_verify("); found {
-					line.Comments[i] = before + "jwt_verify(..."
+			for _, mark := range marks {
+				for i, comment := range line.Comments {
+					if before, _, found := strings.Cut(comment, mark); found {
+						line.Comments[i] = before + mark + "..."
+					}
 				}
-			}
-			name := strings.TrimSuffix(strings.TrimPrefix(line.Arg(1), "set-var("), ")")
-			if len(variables) > 0 && (strings.HasSuffix(line.Words[0], "setenv") || variables[name]) {
-				line.Secret = true
+				line.Secret = line.Secret || mark != marks[0] && strings.Contains(textOf(line), mark)
 			}
 		}
 	}

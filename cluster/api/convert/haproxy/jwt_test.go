@@ -41,6 +41,7 @@ func TestRulesThatValidateTokens(t *testing.T) {
 		{name: "a refusal by a claim in place of the client's field", rules: "http-request del-header X-Issuer\n" + copied + "http-request deny if { hdr(x-issuer) bad }", lost: "an earlier rule sets this header"},
 		{name: "a backend by a copied claim", rules: copied + "use_backend a if { hdr(x-issuer) login }", lost: "an earlier rule sets this header"},
 		{name: "a copy of a copied claim", rules: copied + "http-request set-header X-Copy %[hdr(x-issuer)]", has: "remove: [X-Copy]", lost: "routes see the value that the client sent"},
+		{name: "a change of a copied claim", rules: copied + `http-request replace-header X-Issuer (.*) a-\1`, lost: "an earlier rule sets this header"},
 		{name: "a claim before its check", rules: claims + "http-request set-header X-Issuer %[var(txn.iss)]\nhttp-request deny unless " + signed, lost: "http_auth_bearer"},
 		{name: "a claim for some requests", rules: verified + "http-request set-header X-Issuer %[var(txn.iss)] if { path /a }", lost: "http_auth_bearer"},
 		{name: "both kinds of algorithms", rules: verified + "http-request deny unless { var(txn.alg) ES256 HS256 }", lost: other},
@@ -85,7 +86,8 @@ func TestOtherPlacesOfASharedSecretAreNotShown(t *testing.T) {
 	const deny = "\nhttp-request deny unless { http_auth_bearer,jwt_verify(HS256,"
 	for _, text := range []string{
 		deny + `"${KEY}") 1 }`, "\nhttp-request set-var(txn.key) str(SECRET)" + deny + "txn.key) 1 }", deny + "proc.key) 1 }\nglobal\nset-var proc.key str(SECRET)",
-		"\n# http-request deny unless { http_auth_bearer,jwt_verify(HS256,SECRET) 1 }\nbind :81", deny + " SECRET) 1 }", deny + "a#SECRET) 1 }",
+		"\n# http-request deny unless { http_auth_bearer,jwt_verify(HS256,SECRET) 1 }\nbind :81", deny + " SECRET) 1 }",
+		"\n.if 0" + deny + "SECRET) 1 }\n.endif", "\nhttp-request set-var-fmt(txn.a) SECRET\n#http-request set-var(txn.key) str(SECRET)\nhttp-request set-var(txn.key) var(txn.a)" + deny + "txn.key) 1 }", deny + "a#SECRET) 1 }",
 	} {
 		if text = "listen web\nmode http\nbind :80\nserver a 192.0.2.1:80" + text; strings.Contains(text, "KEY") {
 			text = "global\nsetenv KEY SECRET\n" + text

@@ -122,7 +122,7 @@ func (c *changes) derives(key string, groups *text) error {
 	_, set := c.request.set[key]
 	_, added := c.request.add[key]
 	switch b := c.builder; {
-	case set || added || key == "host" && c.host != "":
+	case set || added || slices.Contains(c.claimed, key) || key == "host" && c.host != "":
 		return unable("an earlier rule sets this header, but route variables contain the value that the client sent")
 	case groups == nil:
 	case b.bind.port != 80 && b.bind.port != 443:

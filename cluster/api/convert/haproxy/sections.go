@@ -95,6 +95,7 @@ func (c *converter) read(file convert.Source) error {
 		}
 		comments, within = nil, 0
 		if !branches.taken() {
+			d.Secret = strings.Contains(line, "jwt_verify(")
 			c.draft.Report(at, d.String(), convert.NotNeeded, "this line is in an inactive branch of .if")
 			continue
 		}

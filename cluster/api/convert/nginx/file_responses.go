@@ -1,11 +1,14 @@
 package nginx
 
 import (
+	"cmp"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -99,8 +102,12 @@ func addToFiles(r *registry.Route, name, text string) {
 	if r.Rewrite != nil {
 		w = *r.Rewrite
 	}
-	w.SuccessHeaders.Add = maps.Clone(w.SuccessHeaders.Add)
-	set(&w.SuccessHeaders.Add, name, text)
+	to := &w.SuccessHeaders.Add
+	if r.FailureHeaders[name] != "" { // The line says always, so the page for a missing file gets it too.
+		to = &w.ResponseHeaders.Add
+	}
+	*to = maps.Clone(*to)
+	set(to, name, text)
 	r.Rewrite = &w
 }
 
@@ -117,6 +124,9 @@ func (s *site) substituteInFiles(at *scope, p place, r *registry.Route) {
 	if len(at.list("sub_filter")) == 0 {
 		return
 	}
+	if d := at.get("sub_filter_last_modified"); d != nil && d.Arg(1) == "on" {
+		s.Say(d, convert.Converted, "Pharos sends a changed file without Last-Modified, so clients load it again")
+	}
 	r.Rewrite = &registry.Rewrite{}
 	if s.substitute(at, p, r); r.Rewrite.ResponseBody == nil {
 		r.Rewrite = nil
@@ -132,10 +142,62 @@ func (s *site) checkSubstitution(one, other *scope) {
 		return
 	}
 	first, second := one.list("sub_filter"), other.list("sub_filter")
-	if slices.Equal(first, second) {
+	if slices.Equal(first, second) && one.get("sub_filter_once") == other.get("sub_filter_once") && one.get("sub_filter_types") == other.get("sub_filter_types") {
 		return
 	}
 	for _, d := range slices.Concat(first, second) {
-		s.Say(d, convert.Lost, "a route replaces texts in all of its responses, but nginx replaces others in the files than in their fallback: write the same sub_filter for both")
+		s.Say(d, convert.Lost, "a route replaces texts in all of its responses, but nginx has other settings in the location of its index, fallback or server: write the same sub_filter in both")
 	}
+}
+
+// checkOtherPaths reports the header fields that depend on the path or the query, if an index or a fallback can answer.
+// nginx has put that file's path in place of the client's by then, and a fallback has no query.
+func (s *site) checkOtherPaths(at *scope, p place, f *registry.Files) {
+	var reading []*directive.Directive
+	for _, d := range slices.Concat(at.list("add_header"), at.list("expires")) {
+		value := d.Arg(map[string]int{"add_header": 2, "expires": 1}[d.Name()])
+		if s.readsTarget(d.Args(), f.Fallback != "") && (f.Fallback != "" || !s.ignoresIndexes(value, f)) {
+			reading = append(reading, d)
+		}
+	}
+	if len(reading) == 0 || f.Fallback == "" && (f.Index == "none" || !s.overlaps.of(p.region.pattern(), ".*/").both) {
+		return
+	}
+	for _, d := range reading {
+		s.Say(d, convert.Lost, "for an index or a fallback, nginx computes this header from the path of that file, but Pharos uses the client's URL: "+
+			"set files.fallback_headers, or use rewrite.response_rules on Content-Type")
+	}
+}
+
+// checkPageText reports a sub_filter that changes the page at a path.
+func (s *site) checkPageText(path, body string) {
+	if !isPath(path) {
+		return
+	}
+	for _, d := range s.server.find(path).list("sub_filter") {
+		if strings.Contains(strings.ToLower(body), strings.ToLower(d.Arg(1))) {
+			s.Say(d, convert.Lost, "Pharos does not replace texts in error pages: change the text in the document's copy of "+path)
+		}
+	}
+}
+
+// ignoresIndexes reports whether a word is a map of the path whose entries match neither a directory nor an index file.
+func (s *site) ignoresIndexes(word string, f *registry.Files) bool {
+	m := s.maps[word]
+	if m == nil || m.Name() != "map" || m.Arg(1) != "$uri" {
+		return false
+	}
+	paths := ".*/"
+	for _, name := range append([]string{cmp.Or(f.Index, "index.html")}, f.OtherIndexes...) {
+		paths += "|.*/" + regexp.QuoteMeta(name)
+	}
+	return !slices.ContainsFunc(m.Block, func(entry *directive.Directive) bool {
+		s.draft.Spend(entry.At, costOfMatching)
+		operator, text := comparison(m, entry)
+		if operator == "=" {
+			text = "^" + regexp.QuoteMeta(text) + "$"
+		}
+		e, err := newExpression(text, operator != "~")
+		return err != nil || s.readsTarget(entry.Args(), false) || s.overlaps.of(paths, e.whole).both
+	})
 }

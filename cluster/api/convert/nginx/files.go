@@ -101,7 +101,10 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 		to := page.Arg(len(page.Words) - 1)
 		if slices.Contains(page.Words, "404") && slices.Contains(page.Words, "=") || slices.Contains(page.Words, "404") && slices.Contains(page.Words, "=200") {
 			if f.Fallback == "" && isPath(to) && !strings.HasSuffix(to, ".php") {
-				f.Fallback, s.followed[page] = to, true
+				if s.checkFallback(at, s.server.find(to), to, page) {
+					f.Fallback, s.followed[page] = to, true
+				}
+				s.rewrittenAgain(page, to)
 				s.Say(page, convert.Converted, "")
 			}
 		}
@@ -138,17 +141,22 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 	}
 	r.Files = f
 	s.fileHeaders(at, p, f)
+	s.checkOtherPaths(at, p, f)
 	s.substituteInFiles(at, p, &r)
 	s.checkSubstitution(s.ownerOf[p.files], at)
 	s.responseHeaders(at, p, 404, func(name, value string) { s.addToFailures(at, &r, name, value) })
 	if f.Fallback != "" && d == root {
 		// nginx looks for the location of the fallback, whose fields count.
 		l := s.server.find(f.Fallback)
-		if s.checkSubstitution(at, l.scope); l.Directive != at.Directive && len(l.All(fieldNames...)) > 0 {
+		if s.checkSubstitution(at, l.scope); l.Directive != at.Directive && len(l.All(fieldNames...))+len(at.All(fieldNames...)) > 0 {
 			var other registry.Files
 			s.fileHeaders(l.scope, p, &other)
 			s.checkSecondType(l.scope, f, &other)
-			f.FallbackHeaders = other.Headers
+			if f.FallbackHeaders = other.Headers; len(other.Headers) == 0 && len(f.Headers) > 0 {
+				// Without any field of its own, the fallback would get those of the other files, such as a long lifetime.
+				f.FallbackHeaders = map[string]string{"Cache-Control": "no-cache"}
+				s.remark(d, "the fallback gets Cache-Control: no-cache, where nginx adds no header")
+			}
 		}
 	}
 	if p.files != nil {
@@ -187,7 +195,9 @@ func (s *site) notFound(at *scope, f *registry.Files, root *directive.Directive)
 		l := s.server.find(to)
 		if l.own("alias") == nil && l.own("return") == nil && l.get("root") != nil && l.get("root").Arg(1) == root.Arg(1) && s.elsewhere(d) == nil {
 			s.Say(d, convert.Converted, "")
-			f.NotFound = to
+			if s.checkSubstitution(at, l.scope); s.checkFallback(at, l, to, d) {
+				f.NotFound = to
+			}
 		}
 	}
 }

@@ -101,6 +101,7 @@ func (s *site) indexLocations(at *scope, p place, f *registry.Files, root *direc
 		return
 	}
 	for _, i := range s.foreignIndexes(at, p, f) {
+		s.checkSubstitution(at, i.scope)
 		fields := f.Fallback != i.file && len(i.All(fieldNames...)) > 0 // A fallback has them already.
 		followed := !i.sample && directoryOf(i.scope) == directoryOf(at) && !hasServers(i.location)
 		if i.isElsewhere(at) || i.isGuarded(at) && !followed {

@@ -41,6 +41,7 @@ func TestModSecurityBecomesAWAF(t *testing.T) {
 			server: inline("SecRuleEngine On\nSecRequestBodyAccess On\nSecRequestBodyLimit 13107200\nSecRequestBodyNoFilesLimit 131072"),
 		},
 		{name: "an own rule has a recommended id", server: inline(`SecRule ARGS:a "@streq 1" "id:200001,deny"`), lost: "reserved"},
+		{name: "a recommended rule has another limit", server: inline(`SecRule &ARGS "@ge 5" "id:200007,deny"`), lost: "reserved"},
 		{name: "an operator looks like an id", server: inline(`SecRule ARGS:a "@contains id:200001" "id:5,deny"`), want: []string{"id:5,deny"}},
 		{name: "an own file has a name of the core", server: "modsecurity on; modsecurity_rules_file modsecurity/REQUEST-910-OWN.conf;" + root, want: []string{"id:7,"}},
 		{name: "text behind a value", server: inline("SecRuleEngine On # since May"), want: []string{"mode: block"}, lost: "does not know this value"},

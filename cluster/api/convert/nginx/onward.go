@@ -54,6 +54,28 @@ func demandsMore(from, to *scope) bool {
 	return second != "" && second != first || deniesOthers(from, to)
 }
 
+// checkFallback reports a line whose fallback belongs to the location l, if that has rules of its own. The result says
+// whether a route may send the file, which it must not if nginx may keep it back.
+func (s *site) checkFallback(at *scope, l *location, path string, d *directive.Directive) (public bool) {
+	if l.Directive == at.Directive {
+		return true
+	}
+	refuses := func(d *directive.Directive) bool {
+		return keepsClientsOut(d) || strings.Contains(strings.Join(d.Args(), " "), "$arg_")
+	}
+	why := "the location of " + path + " has its own rules, which Pharos does not apply to a fallback: copy them into this location"
+	diverts := rewrites(l.Directive, path) || triesOtherFiles(l.Directive, path)
+	if login := loginOf(l.scope); login != "" && login != loginOf(at) || deniesOthers(at, l.scope) || refusesReading(l.scope) ||
+		slices.ContainsFunc(returningIfs(l.All("if")), refuses) || diverts && strings.HasSuffix(path, ".php") {
+		s.Say(d, convert.Lost, why+"; until then, a missing file gets 404")
+		return false
+	}
+	if diverts {
+		s.Say(d, convert.Lost, why)
+	}
+	return true
+}
+
 // rewrittenAgain reports a try_files whose last path a rewrite or an if of the server concerns: nginx begins anew with that path.
 func (s *site) rewrittenAgain(d *directive.Directive, path string) {
 	if isPath(path) && rewrites(s.server.Directive, path) {
@@ -61,7 +83,7 @@ func (s *site) rewrittenAgain(d *directive.Directive, path string) {
 	}
 	for _, step := range s.server.All("if") {
 		operator, text := testOfPath(step)
-		if plain, not := strings.CutPrefix(operator, "!"); isPath(path) && operator != "" && step.Has("return", "rewrite") && (fixed(path, plain, text) == every) != not {
+		if plain, not := strings.CutPrefix(operator, "!"); isPath(path) && operator != "" && step.Has("return", "rewrite", "set") && (fixed(path, plain, text) == every) != not {
 			s.Say(d, convert.Lost, "nginx applies the server block's if to "+path+" too, but Pharos does not apply it to a fallback: write that answer here")
 		}
 	}
@@ -155,24 +177,30 @@ func (s *site) decidesAgain(newQuery bool) bool {
 	if !slices.ContainsFunc(steps, func(d *directive.Directive) bool { return d.Has("return", "rewrite") }) {
 		return false
 	}
+	return slices.ContainsFunc(steps, func(d *directive.Directive) bool {
+		operator, _ := testOfPath(d)
+		return (operator == "" || d.Has("set")) && s.readsTarget(d.Args(), newQuery)
+	})
+}
+
+// readsTarget reports whether some words depend on the present path, directly or through maps. With query, the
+// present query counts too.
+func (s *site) readsTarget(words []string, query bool) bool {
 	seen := map[string]bool{}
-	var changes func(word string) bool
-	changes = func(word string) bool {
+	var reads func(word string) bool
+	reads = func(word string) bool {
 		s.draft.Spend(s.server.At, 1)
-		return slices.ContainsFunc(pieces(word), func(one piece) bool {
+		return strings.Contains(word, "$") && slices.ContainsFunc(pieces(word), func(one piece) bool {
 			name := one.variable
 			if m := s.maps["$"+name]; m != nil && !seen[name] {
 				seen[name] = true
-				return changes(m.Arg(1))
+				return reads(m.Arg(1))
 			}
 			return name == "uri" || name == "document_uri" || name == "request_filename" ||
-				newQuery && (name == "args" || name == "query_string" || name == "is_args" || strings.HasPrefix(name, "arg_"))
+				query && (name == "args" || name == "query_string" || name == "is_args" || strings.HasPrefix(name, "arg_"))
 		})
 	}
-	return slices.ContainsFunc(steps, func(d *directive.Directive) bool {
-		operator, _ := testOfPath(d)
-		return (operator == "" || d.Has("set")) && slices.ContainsFunc(d.Args(), changes)
-	})
+	return slices.ContainsFunc(words, reads)
 }
 
 // refusesReading reports whether a location can refuse a GET by its method.

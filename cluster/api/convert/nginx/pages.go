@@ -293,6 +293,7 @@ func (s *site) page(to string) (string, error) {
 	if !known {
 		text.body, text.err = s.readPage(to)
 		s.pages[key] = text
+		s.checkPageText(to, text.body)
 	}
 	return text.body, text.err
 }

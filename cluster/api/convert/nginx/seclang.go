@@ -49,14 +49,14 @@ var (
 	// lastArgument finds the actions of a rule, which can have quotes behind a backslash.
 	lastArgument = convert.Pattern(`\s("(?:[^"\\]|\\.)*"|\S+)$`)
 	// recommended finds the rules of ModSecurity's own file and the version of the core rule set, which Pharos has built in.
-	recommended = convert.Pattern(`(?i)^SecAction\s.*crs_setup_version|^SecRule\s+"?(?:REQUEST_HEADERS:Content-Type\s.*requestBodyProcessor|REQBODY_ERROR|MULTIPART_|TX:/\^MSC_|&ARGS\s)`)
+	recommended = convert.Pattern(`(?i)^SecAction\s.*crs_setup_version|^SecRule\s+"?(?:REQUEST_HEADERS:Content-Type\s+"\S*(?:xml|json)\S*"\s.*requestBodyProcessor|REQBODY_ERROR|MULTIPART_|TX:/\^MSC_|&ARGS\s+"@ge 1000")`)
 	// coreFile finds the files of the core rule set, except the two that are meant for the operator's exclusions.
 	coreFile      = convert.Pattern(`^(?:REQUEST|RESPONSE)-9(?:0[1-9]|[1-8]\d)[-.]|^REQUEST-999-COMMON-`)
 	coreDirectory = convert.Pattern(`(?i)(?:crs|coreruleset).*/rules/[^/]*\*[^/]*$`)
 	paranoia      = convert.Pattern(`(?i)setvar:'?tx\.(?:blocking_)?paranoia_level=([1-4])\b`)
 	// beyondRules finds what needs files, other servers, values that outlast a request, or a regex that looks around.
 	beyondRules = convert.Pattern(`(?i)@(?:rbl|inspectfile|geolookup|pmfromfile|pmf|ipmatchfromfile|ipmatchf|fuzzyhash|validateschema|validatedtd|verifycc|verifyssn)\b|` +
-		`\(\?<?[=!]|\bsanitise[a-z]+|\b(?:initcol|setsid|setuid|exec):|\bsetvar:'?!?(?:ip|session|user|global|resource)\.|^SecRule\s+"?&?(?:ip|session|user|global|resource|geo):`)
+		`\(\?<?[=!]|\bsanitise(?:arg|matched|re)[a-z]*|\b(?:initcol|setsid|setuid|exec):|\bsetvar:'?!?(?:ip|session|user|global|resource)\.|^SecRule\s+"?&?(?:ip|session|user|global|resource|geo):`)
 	forResponse = convert.Pattern(`(?i)\bphase:\s*'?(?:3|4|response)\b`)
 	// idleSetting finds the settings for logs, temporary files and the engine's own limits.
 	idleSetting = convert.Pattern(`^sec(?:audit|debug|tmp|upload|pcre|datadir|statusengine|unicodemapfile|collectiontimeout|componentsignature|argumentslimit|` +
@@ -149,7 +149,7 @@ func (r *secRules) isCore(name string) bool {
 	}
 	text, err := r.draft.ReadFile(name)
 	r.draft.Spend(r.source.At, len(text)/200)
-	return err != nil || strings.Contains(string(text), "OWASP_CRS")
+	return err != nil || strings.Contains(string(text), "ver:'OWASP_CRS/")
 }
 
 // settingValues matches the values of the settings that the import reads.

@@ -151,9 +151,13 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 		if l.Directive != at.Directive && directoryOf(l.scope) != directoryOf(at) && (at.own("alias") == nil || !strings.HasPrefix(to, newLocationName(at.Directive).prefix)) {
 			s.Say(d, convert.Lost, to+" is in another directory: copy it into this one")
 		}
-		if login := loginOf(l.scope); l.Directive != at.Directive && (login != "" && login != loginOf(at) || deniesOthers(at, l.scope) || refusesReading(l.scope) ||
-			slices.ContainsFunc(returningIfs(l.All("if")), keepsClientsOut) || rewrites(l.Directive, to) || triesOtherFiles(l.Directive, to)) {
-			s.Say(d, convert.Lost, "the location of "+to+" has its own rules, which Pharos does not apply to a fallback: copy them into this location")
+		if !s.checkFallback(at, l, to, d) {
+			if !files {
+				p.files = nil
+				s.answer(at, p, 404)
+				return true
+			}
+			break
 		}
 		if strings.HasSuffix(to, "/") {
 			p.index = ""
