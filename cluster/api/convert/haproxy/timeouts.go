@@ -31,7 +31,7 @@ func (c *converter) timeout(s *section, name, old string) (time.Duration, *direc
 	}
 	switch {
 	case d > 0:
-		c.account.Say(line, convert.Converted, "")
+		c.account.Say(line, convert.Converted, ignoredOf(line.Arg(value)))
 	case name == "client" || name == "server" || name == "connect":
 		c.account.Say(line, convert.Converted, "0 means no limit, so the document uses the longest timeout that Pharos allows")
 		return allowed.IdleTimeout.High, line
