@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -26,19 +27,21 @@ func (b branches) taken() bool {
 	return true
 }
 
-// take follows a directive that begins with a dot. reason is why that is not possible.
-func (b *branches) take(words []string, system convert.System) (reason string) {
+// take follows a directive that begins with a dot. note says what the import has assumed for it.
+func (b *branches) take(words []string, system convert.System) (note string, err error) {
 	all := *b
 	if len(all) == 0 && (words[0] == ".elif" || words[0] == ".else" || words[0] == ".endif") {
-		return words[0] + " has no .if before it"
+		return "", errors.New(words[0] + " has no .if before it")
 	}
+	c := &blockCondition{rest: strings.Join(words[1:], " "), system: system}
 	switch words[0] {
 	case ".if":
-		holds := evaluate(strings.Join(words[1:], " "), system)
-		*b = append(all, branch{holds, holds})
+		// HAProxy does not read conditions in a skipped part, which can be meant for a newer version.
+		holds := all.taken() && c.evaluate()
+		*b = append(all, branch{now: holds, once: holds || !all.taken()})
 	case ".elif":
 		last := &all[len(all)-1]
-		last.now = !last.once && evaluate(strings.Join(words[1:], " "), system)
+		last.now = !last.once && c.evaluate()
 		last.once = last.once || last.now
 	case ".else":
 		last := &all[len(all)-1]
@@ -47,41 +50,98 @@ func (b *branches) take(words []string, system convert.System) (reason string) {
 		*b = all[:len(all)-1]
 	case ".notice", ".warning", ".alert", ".diag":
 	default:
-		return words[0] + " is not known"
+		return "", errors.New(words[0] + " is not known")
 	}
-	return ""
+	if c.assumes {
+		note = "the import assumes the newest HAProxy, built with OpenSSL and all features: if yours differs, remove the lines that it skips"
+	}
+	return note, c.err
 }
 
-// evaluate returns whether a condition of .if holds with the newest HAProxy (section 2.4 of its
-// manual). Conditions that are not known do not hold.
-func evaluate(condition string, system convert.System) bool {
-	for any := range strings.SplitSeq(condition, "||") {
-		all := true
-		for one := range strings.SplitSeq(any, "&&") {
-			one = strings.TrimSpace(one)
-			not := false
-			for strings.HasPrefix(one, "!") {
-				one, not = strings.TrimSpace(one[1:]), !not
-			}
-			all = all && holds(one, system) != not
-		}
-		if all {
-			return true
-		}
-	}
-	return false
+// blockCondition evaluates the condition of .if or .elif (section 2.4 of HAProxy's manual).
+type blockCondition struct {
+	rest    string // This text is not read yet.
+	system  convert.System
+	depth   int  // So many parentheses are open.
+	assumes bool // The result depends on how HAProxy was built.
+	err     error
 }
 
-func holds(condition string, system convert.System) bool {
-	name, rest, called := strings.Cut(condition, "(")
-	if !called {
-		return strings.Trim(condition, "0") != "" && condition != "false"
+// maxBlockDepth is the limit of HAProxy's own parser. It also bounds the recursion.
+const maxBlockDepth = 1024
+
+func (c *blockCondition) evaluate() bool {
+	if strings.TrimSpace(c.rest) == "" { // A variable that is not set gives this.
+		return false
 	}
-	first, second, _ := strings.Cut(strings.TrimSuffix(rest, ")"), ",")
-	first, second = strings.TrimSpace(first), strings.TrimSpace(second)
+	holds := c.either()
+	if strings.TrimSpace(c.rest) != "" {
+		c.fail()
+	}
+	return holds
+}
+
+func (c *blockCondition) fail() {
+	if c.err == nil {
+		c.err = errors.New("the condition cannot be read: write numbers or predicates such as defined(NAME), with !, &&, || and parentheses")
+	}
+	c.rest = ""
+}
+
+// skip reads a token if it comes next.
+func (c *blockCondition) skip(token string) (found bool) {
+	c.rest, found = strings.CutPrefix(strings.TrimLeft(c.rest, " \t"), token)
+	return found
+}
+
+func (c *blockCondition) either() bool {
+	holds := c.both()
+	for c.skip("||") {
+		holds = c.both() || holds
+	}
+	return holds
+}
+
+func (c *blockCondition) both() bool {
+	holds := c.term()
+	for c.skip("&&") {
+		holds = c.term() && holds
+	}
+	return holds
+}
+
+// blockTerm finds a number, or the name and the arguments of a predicate.
+var blockTerm = convert.Pattern(`^(?:([-+]?(?:0[xX][0-9a-fA-F]+|\d+))|(\w+)\(([^)]*)\))`)
+
+func (c *blockCondition) term() bool {
+	inverted := false
+	for c.skip("!") {
+		inverted = !inverted
+	}
+	if c.depth < maxBlockDepth && c.skip("(") {
+		c.depth++
+		holds := c.either()
+		if c.depth--; !c.skip(")") {
+			c.fail()
+		}
+		return holds != inverted
+	}
+	m := blockTerm().FindStringSubmatch(c.rest)
+	if m == nil {
+		c.fail()
+		return false
+	}
+	if c.rest = c.rest[len(m[0]):]; m[1] != "" {
+		return (strings.Trim(m[1], "+-0xX") != "") != inverted
+	}
+	return c.predicate(m[2], m[3]) != inverted
+}
+
+func (c *blockCondition) predicate(name, arguments string) bool {
+	first, second, _ := strings.Cut(arguments, ",")
 	switch name {
 	case "defined":
-		_, known := system.LookupEnv(first)
+		_, known := c.system.LookupEnv(first)
 		return known
 	case "streq":
 		return first == second
@@ -89,8 +149,16 @@ func holds(condition string, system convert.System) bool {
 		return first != second
 	case "strstr":
 		return strings.Contains(first, second)
-	case "version_atleast", "openssl_version_atleast", "feature":
+	}
+	c.assumes = true
+	switch name {
+	case "version_atleast", "openssl_version_atleast", "feature", "enabled":
 		return true
+	case "ssllib_name_startswith":
+		return strings.HasPrefix("OpenSSL", first)
+	case "version_before", "openssl_version_before", "awslc_api_atleast", "awslc_api_before":
+	default:
+		c.fail()
 	}
 	return false
 }

@@ -78,10 +78,11 @@ func (c *converter) read(file convert.Source) error {
 			continue
 		}
 		if strings.HasPrefix(words[0], ".") {
-			if reason := branches.take(words, c.env); reason != "" {
-				return &convert.SyntaxError{At: at, Reason: reason}
+			note, err := branches.take(words, c.env)
+			if err != nil {
+				return &convert.SyntaxError{At: at, Reason: err.Error()}
 			}
-			c.draft.Report(at, strings.Join(words, " "), convert.Converted, "")
+			c.draft.Report(at, strings.Join(words, " "), convert.Converted, note)
 			continue
 		}
 		if slices.Contains(kinds, words[0]) && at.Column == 1 && last != nil {
