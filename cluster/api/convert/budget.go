@@ -33,6 +33,9 @@ func (b *Budget) Spend(at Position, units int) {
 	}
 }
 
+// Owe counts work for which the caller knows no line. If it uses the budget up, the next Spend stops the import.
+func (b *Budget) Owe(units int) { b.spent += units }
+
 // StopAtBudget must be deferred by each exported function that calls Spend, directly or not. err is its result.
 func StopAtBudget(err *error) {
 	switch p := recover().(type) {

@@ -23,6 +23,9 @@ func Escapes(s string) bool { return (len(s)-len(strings.TrimRight(s, `\`)))%2 =
 
 // HasAlternatives reports whether a regex has a | that is in no group.
 func HasAlternatives(r string) bool {
+	if !strings.Contains(r, "|") {
+		return false
+	}
 	for _, c := range outermost(r) {
 		if c == '|' {
 			return true

@@ -32,7 +32,7 @@ func inCharacters(regex string, fold bool) (_ string, err error) {
 		return regex, nil
 	}
 	last := `\x{10FFFF}`
-	if fold || strings.Contains(regex, "(?i") {
+	if fold = fold || strings.Contains(regex, "(?i"); fold {
 		last = `\x{17E}\x{180}-\x{2129}\x{212B}-\x{10FFFF}` // For RE2, the two characters in the gaps are forms of s and k.
 	}
 	ofClass := func(piece string) string {
@@ -45,6 +45,9 @@ func inCharacters(regex string, fold bool) (_ string, err error) {
 		return piece
 	}
 	regex = regexPiece().ReplaceAllStringFunc(regex, func(piece string) string {
+		if fold && strings.EqualFold(piece, `[\x80-\xff]`) {
+			return `(?-i:[^\x00-\x7F])` // With (?i), each compilation would take milliseconds for the other cases of all characters.
+		}
 		if piece[0] == '[' {
 			return "[" + classPiece().ReplaceAllStringFunc(piece[1:], ofClass)
 		}

@@ -15,6 +15,8 @@ func TestBytesOfARegexBecomeCharacters(t *testing.T) {
 		{`[\x00-\x1f\x7F-\xFF]`, "\xfe", "~"},
 		{`^[^!-\xff]+$`, " ", "語"},
 		{`(?i)[\x80-\xff]`, "語", "skSK"},
+		{`(?i)^[\x80-\xff]+a$`, "語語A", "ka"},
+		{`(?i)[0\x80-\xff]`, "語", "skSK"},
 		{`[^\x00-\x7f]`, "я", "a"},
 		{`\\xC3[\\xC3]\Q\xC3\E`, `\xC3x\xC3`, "Ã"},
 		{`(*UTF8)^\xE9$`, "é", "e"},

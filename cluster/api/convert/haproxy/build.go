@@ -156,7 +156,7 @@ func (b *builder) run(rules []*rule) {
 		r := rules[i]
 		b.guarding = b.guards.covers(r)
 		// A long condition costs more, and each of its parts is compared with the changes so far.
-		b.work += r.when.size() * (8 + len(b.changes))
+		b.work += r.when.size() * (16 + len(b.changes))
 		b.c.draft.Spend(r.line.At, b.work/workOfUnit)
 		b.work %= workOfUnit
 		when := b.conditionOf(r)
@@ -239,6 +239,7 @@ func (b *builder) apart(rules []*rule, conditions []*atom) {
 			err = unable("too many conditions depend on one another: write these routes by hand")
 			fallthrough
 		case err != nil:
+			b.steps += stepsOfBranch * (1 + b.within)
 			b.c.account.Say(rules[0].line, convert.Lost, err.Error())
 			return
 		case never:

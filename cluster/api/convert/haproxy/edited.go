@@ -79,16 +79,18 @@ func (b *builder) checkFields(r *rule) {
 	if !slices.ContainsFunc(b.changes, func(before *rule) bool { return before.does.edits != nil }) {
 		return
 	}
-	if v, _ := r.when.value(b.surely); v != open {
+	unsure := r.when.has(func(a *atom) bool {
+		if a.on != field && a.on != host && a.on != cookie && a.on != user {
+			return false
+		}
+		v, sure := b.afterEdits(a)
+		return !sure || a.on == user && v != open
+	})
+	if !unsure {
 		return
 	}
-	for _, on := range []subject{field, host, cookie, user} {
-		_, atoms := r.when.with(on, yes)
-		for _, a := range atoms {
-			if v, sure := b.afterEdits(a); !sure || on == user && v != open {
-				b.c.account.Say(r.line, convert.Lost, "an earlier rule sets this header, but routes match the value that the client sent")
-			}
-		}
+	if v, _ := r.when.value(b.surely); v == open {
+		b.c.account.Say(r.line, convert.Lost, "an earlier rule sets this header, but routes match the value that the client sent")
 	}
 }
 

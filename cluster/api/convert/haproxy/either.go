@@ -142,10 +142,7 @@ func (f *formula) openAtom(known func(*atom) truth, circumstance bool) *atom {
 
 // hasAtom reports whether a formula has an atom that is a circumstance, or with false, one that is not.
 func (f *formula) hasAtom(circumstance bool) bool {
-	if f.op == is {
-		return f.atom.isCircumstance() == circumstance
-	}
-	return slices.ContainsFunc(f.parts, func(p *formula) bool { return p.hasAtom(circumstance) })
+	return f.has(func(a *atom) bool { return a.isCircumstance() == circumstance })
 }
 
 // pending is a route that is not in the listener yet.

@@ -244,6 +244,11 @@ func (f *formula) with(on subject, value truth) (out *formula, found []*atom) {
 	return f, nil
 }
 
+// has reports whether an atom of the formula passes a test. Unlike with, it builds nothing.
+func (f *formula) has(test func(*atom) bool) bool {
+	return f.op == is && test(f.atom) || slices.ContainsFunc(f.parts, func(p *formula) bool { return p.has(test) })
+}
+
 // at returns the formula for the clients of a bind.
 func (f *formula) at(b bind) *formula { return f.given(b.known) }
 

@@ -105,10 +105,7 @@ func bytesAt(args []string, way, value string) *formula {
 
 // mentions reports whether a condition is about one of some subjects.
 func mentions(when *formula, subjects ...subject) bool {
-	return slices.ContainsFunc(subjects, func(on subject) bool {
-		_, found := when.with(on, yes)
-		return len(found) > 0
-	})
+	return when.has(func(a *atom) bool { return slices.Contains(subjects, a.on) })
 }
 
 // onlyWaits reports whether a line accepts clients by their first bytes where no rule refuses any. All it

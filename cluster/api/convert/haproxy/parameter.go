@@ -15,6 +15,9 @@ import (
 
 const encodedParameter = unable("routes match decoded parameters: write the characters without encoding, or use the route's query_regex")
 
+// costOfWriting pays for the text of a parsed regex. Go looks for other cases of each character in a class such as [^&].
+const costOfWriting = 10_000
+
 // ofParameter makes the condition that a parameter meets one of some texts.
 func (c *converter) ofParameter(e sample, texts []text) (*formula, error) {
 	var decoded, spelled []text
@@ -34,6 +37,7 @@ func (c *converter) ofParameter(e sample, texts []text) (*formula, error) {
 	if err != nil || c.ofVariable || !triesEach(e.compare) || url.QueryEscape(e.name) != e.name || !keepWithinValue(value) {
 		return nil, encodedParameter
 	}
+	c.draft.Owe(costOfWriting)
 	regex := "(?:.*[&;?])?" + regexp.QuoteMeta(e.name) + "=(?:" + value.String() + ")(?:[&;?].*)?"
 	inQuery, err := sample{on: wholeQuery}.oneOf([]text{{how: whole, text: regex}})
 	if err != nil {

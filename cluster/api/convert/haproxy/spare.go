@@ -102,8 +102,5 @@ func (c *converter) rejection(s *section, line *directive.Directive) *rule {
 
 // onlyAbout reports whether all atoms of a formula are about some subjects.
 func (f *formula) onlyAbout(subjects ...subject) bool {
-	if f.op == is {
-		return slices.Contains(subjects, f.atom.on)
-	}
-	return !slices.ContainsFunc(f.parts, func(p *formula) bool { return !p.onlyAbout(subjects...) })
+	return !f.has(func(a *atom) bool { return !slices.Contains(subjects, a.on) })
 }

@@ -78,7 +78,7 @@ func (s *site) condition(p place, d *directive.Directive) (taken []place, negate
 			return nil, false, uncertain, "the comparison operator is unknown"
 		}
 		if m := s.maps["$"+name]; m != nil && !set {
-			taken, negated, f, why = s.byDefault(p, m, func(text string) bool { return fixed(text, operator, words[2]) == every })
+			taken, negated, f, why = s.byDefault(p, m, func(text string) bool { return s.fixed(text, operator, words[2]) == every })
 			return taken, negated != not, f, why
 		}
 		negated = not
@@ -114,11 +114,11 @@ var literals = convert.Pattern(`^\^?\(?(?:\?:)?([A-Za-z0-9_.|-]+)\)?\$?$`)
 // compare returns the part of a place in which a variable has a value, or matches an expression.
 func (s *site) compare(p place, name, operator, value string) ([]place, fate, string) {
 	if text, known := p.vars.variable(name); known && !hasVariables(text, true) {
-		f := fixed(plain(text), operator, value)
+		f := s.fixed(plain(text), operator, value)
 		if operator == "=" || f != every {
 			return []place{p}, f, ""
 		}
-		if e, err := newExpression(value, operator == "~*"); err == nil && e.numGroups() > 0 {
+		if e, err := s.expression(value, operator == "~*"); err == nil && e.numGroups() > 0 {
 			_, groups, _ := region{exact: plain(text)}.and(&s.overlaps, e)
 			p = p.with(e.groupsOf(text)).with(groups)
 		}
@@ -158,7 +158,7 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 			value = convert.WithoutInnerLookahead(value, operator == "~*")
 		}
 		var err error
-		if e, err = newExpression(value, operator == "~*"); err != nil {
+		if e, err = s.expression(value, operator == "~*"); err != nil {
 			return nil, uncertain, "Pharos uses RE2, which does not support this regex: " + shortError(err)
 		}
 	}
@@ -277,9 +277,9 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 		case slices.Contains(known, wanted):
 			return []place{first}, every, ""
 		case before >= 0 && known[before].Regex == "": // its value is known
-			return []place{first}, fixed(known[before].Value, operator, value), ""
+			return []place{first}, s.fixed(known[before].Value, operator, value), ""
 		case before >= 0 && e == nil:
-			if fixed(value, "~", `\A(?:`+known[before].Regex+`)\z`) != every {
+			if s.fixed(value, "~", `\A(?:`+known[before].Regex+`)\z`) != every {
 				return nil, never, ""
 			}
 			return one(func(p *place) { at := list(p); *at = slices.Clone(*at); (*at)[before] = wanted })
@@ -329,10 +329,10 @@ func headerName(variable string) string {
 }
 
 // fixed compares a value that is known already.
-func fixed(text, operator, value string) fate {
+func (s *site) fixed(text, operator, value string) fate {
 	holds := text == value
 	if operator != "=" {
-		e, err := newExpression(value, operator == "~*")
+		e, err := s.expression(value, operator == "~*")
 		if err != nil {
 			return uncertain
 		}
@@ -403,7 +403,7 @@ func (s *site) compareMap(p place, m *directive.Directive, matches func(value st
 			passed = passed || operator != "="
 			exempt = append(exempt, text)
 			continue
-		case operator != "=" && (passed || slices.ContainsFunc(exempt, func(t string) bool { return fixed(t, operator, text) == every })):
+		case operator != "=" && (passed || slices.ContainsFunc(exempt, func(t string) bool { return s.fixed(t, operator, text) == every })):
 			return nil, uncertain, noSuchMap
 		}
 		taken, f, reason := s.compareEntry(p, m, entry)

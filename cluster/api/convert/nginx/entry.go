@@ -24,7 +24,7 @@ func (s *site) compareEntryByParts(p place, m, entry *directive.Directive) ([]pl
 		} else if value == "" {
 			return nil, never, "" // nginx tries no expression of a map on an empty text.
 		}
-		return []place{p}, fixed(plain(value), operator, text), ""
+		return []place{p}, s.fixed(plain(value), operator, text), ""
 	}
 	source := pieces(m.Arg(1))
 	for _, part := range source {
@@ -41,7 +41,7 @@ func (s *site) compareEntryByParts(p place, m, entry *directive.Directive) ([]pl
 		}
 		s.Say(m, convert.Converted, "the paths in this map become route conditions, which are case-sensitive")
 	}
-	if operator != "=" && len(source) == 1 && (isSent(source[0].variable) || source[0].variable == "is_args") && fixed("", operator, text) == every {
+	if operator != "=" && len(source) == 1 && (isSent(source[0].variable) || source[0].variable == "is_args") && s.fixed("", operator, text) == every {
 		return s.compareUnlessEmpty(p, source[0].variable, operator, text)
 	}
 	return s.comparePieces(p, source, operator, text)

@@ -308,7 +308,13 @@ func addsSlash(l *location) bool {
 func (v *server) find(path string) *location {
 	at, regexes := v.candidates(path)
 	for {
-		i := slices.IndexFunc(regexes, func(l *location) bool { return l.regex.matches(path) })
+		v.budget.Spend(v.At, len(regexes)/8)
+		i := slices.IndexFunc(regexes, func(l *location) bool {
+			if len(l.regex.begins) <= len("/") { // The path is then searched, which takes much longer than to compare its beginning.
+				v.budget.Owe(1)
+			}
+			return l.regex.matches(path)
+		})
 		if i < 0 {
 			return at
 		}

@@ -17,18 +17,18 @@ var allExcept = convert.Pattern(`^\^\\?/\(\?!(.+)\)$`)
 
 // regexOf returns the regex of a rewrite. If except is not nil, the rewrite skips the paths that it matches.
 func (s *site) regexOf(d *directive.Directive) (e, except *expression, err error) {
-	e, err = s.overlaps.expression(d.Arg(1))
+	e, err = s.expression(d.Arg(1), false)
 	m := allExcept().FindStringSubmatch(d.Arg(1))
 	if err == nil || m == nil {
 		return e, nil, err
 	}
-	if _, alone := s.overlaps.expression(m[1]); alone != nil { // Otherwise, the last bracket may belong to another group.
+	if _, alone := s.expression(m[1], false); alone != nil { // Otherwise, the last bracket may belong to another group.
 		return nil, nil, err
 	}
-	if except, err = s.overlaps.expression("^/(?:" + m[1] + ")"); err != nil {
+	if except, err = s.expression("^/(?:"+m[1]+")", false); err != nil {
 		return nil, nil, err
 	}
-	e, err = s.overlaps.expression("^/")
+	e, err = s.expression("^/", false)
 	return e, except, err
 }
 

@@ -128,7 +128,7 @@ func (s *site) byNewPath(p place, d *directive.Directive, now region) bool {
 
 // stripsAgain reports whether a rewrite removes a prefix such as /static/VERSION, and does so for all paths of a location.
 func (s *site) stripsAgain(p place, l *location, d *directive.Directive) bool {
-	e, err := s.overlaps.expression(d.Arg(1))
+	e, err := s.expression(d.Arg(1), false)
 	_, to, keeps := p.beforeKeptEnd()
 	return err == nil && len(e.begins) > 1 && keeps && to == "/" && slices.Contains(l.Block, d) && !s.overlaps.of(l.pattern(), e.whole).first
 }

@@ -47,6 +47,7 @@ type converter struct {
 	firewalls          map[string]*registry.WAF        // The key has the directives of ModSecurity that apply.
 	remarks            remarks
 	defined            *definitions
+	compiled           map[spelled]func() (*expression, error)    // It has the results of expression.
 	overlaps           overlaps                                   // It compares the regexes for paths.
 	loopback           map[*convert.Listener]*directive.Directive // It has the listen directive of each loopback listener.
 	earlier            []*convert.Pool                            // These pools come from earlier files.
@@ -79,20 +80,22 @@ func Read(draft *convert.Draft, file convert.Source) (err error) {
 	c.defined = &definitions{names: map[string]bool{}, unread: p.unread}
 	c.defined.add(all)
 	main := &directive.Directive{Block: all}
+	top := newScope(main, nil)
+	top.budget = &draft.Budget
 	// A file of conf.d has no http block around it.
 	if len(main.All("http", "stream")) == 0 {
 		c.context(main)
-		c.web(newScope(main, nil))
+		c.web(top)
 	}
 	for _, d := range main.All("stream") {
 		c.Say(d, convert.Converted, "")
 		c.context(d)
-		c.stream(newScope(d, newScope(main, nil)))
+		c.stream(newScope(d, top))
 	}
 	for _, d := range main.All("http") {
 		c.Say(d, convert.Converted, "")
 		c.context(d)
-		c.web(newScope(d, newScope(main, nil)))
+		c.web(newScope(d, top))
 	}
 	c.localListeners()
 	for d, note := range c.late {

@@ -64,7 +64,7 @@ func (s *site) checkFallback(at *scope, l *location, path string, d *directive.D
 		return keepsClientsOut(d) || strings.Contains(strings.Join(d.Args(), " "), "$arg_")
 	}
 	why := "the location of " + path + " has its own rules, which Pharos does not apply to a fallback: copy them into this location"
-	diverts := rewrites(l.Directive, path) || triesOtherFiles(l.Directive, path)
+	diverts := s.rewrites(l.Directive, path) || triesOtherFiles(l.Directive, path)
 	if login := loginOf(l.scope); login != "" && login != loginOf(at) || deniesOthers(at, l.scope) || refusesReading(l.scope) ||
 		slices.ContainsFunc(returningIfs(l.All("if")), refuses) || diverts && strings.HasSuffix(path, ".php") {
 		s.Say(d, convert.Lost, why+"; until then, a missing file gets 404")
@@ -78,21 +78,23 @@ func (s *site) checkFallback(at *scope, l *location, path string, d *directive.D
 
 // rewrittenAgain reports a try_files whose last path a rewrite or an if of the server concerns: nginx begins anew with that path.
 func (s *site) rewrittenAgain(d *directive.Directive, path string) {
-	if isPath(path) && rewrites(s.server.Directive, path) {
+	if isPath(path) && s.rewrites(s.server.Directive, path) {
 		s.Say(d, convert.Lost, "nginx applies the server block's rewrites to "+path+": use the rewritten path here")
 	}
+	s.draft.Spend(d.At, len(s.server.All("if")))
 	for _, step := range s.server.All("if") {
 		operator, text := testOfPath(step)
-		if plain, not := strings.CutPrefix(operator, "!"); isPath(path) && operator != "" && step.Has("return", "rewrite", "set") && (fixed(path, plain, text) == every) != not {
+		if plain, not := strings.CutPrefix(operator, "!"); isPath(path) && operator != "" && step.Has("return", "rewrite", "set") && (s.fixed(path, plain, text) == every) != not {
 			s.Say(d, convert.Lost, "nginx applies the server block's if to "+path+" too, but Pharos does not apply it to a fallback: write that answer here")
 		}
 	}
 }
 
 // rewrites reports whether a block has a rewrite for a path.
-func rewrites(block *directive.Directive, path string) bool {
+func (s *site) rewrites(block *directive.Directive, path string) bool {
 	return slices.ContainsFunc(block.All("rewrite"), func(d *directive.Directive) bool {
-		return d.Arg(2) != path && fixed(path, "~", d.Arg(1)) == every
+		s.draft.Spend(d.At, 1)
+		return d.Arg(2) != path && s.fixed(path, "~", d.Arg(1)) == every
 	})
 }
 
@@ -143,6 +145,7 @@ func (s *site) isForServers(l *location) bool {
 	}
 	var leads func(d *directive.Directive) bool
 	leads = func(d *directive.Directive) bool {
+		s.draft.Spend(l.At, 1)
 		var targets []string
 		switch d.Name() {
 		case "error_page", "try_files", "auth_request", "mirror", "index":

@@ -24,10 +24,9 @@ const (
 
 // overlaps compares expressions, and remembers what it has found. Its zero value is ready for use.
 type overlaps struct {
-	known       map[[2]string]overlap
-	programs    map[string]*program
-	expressions map[string]*expression
-	steps       int // taken so far
+	known    map[[2]string]overlap
+	programs map[string]*program
+	steps    int // taken so far
 }
 
 // of returns the overlap of two expressions for whole paths.
@@ -51,22 +50,6 @@ func (all *overlaps) of(first, second string) overlap {
 	}
 	all.known[[2]string{first, second}] = o
 	return o
-}
-
-// expression is like newExpression for a text in which letter case counts, but it compiles each text only once.
-func (all *overlaps) expression(text string) (*expression, error) {
-	if e := all.expressions[text]; e != nil {
-		return e, nil
-	}
-	e, err := newExpression(text, false)
-	if err != nil {
-		return nil, err
-	}
-	if all.expressions == nil {
-		all.expressions = map[string]*expression{}
-	}
-	all.expressions[text] = e
-	return e, nil
 }
 
 // automatonOf returns nil for what is no expression, or a very long one.

@@ -53,10 +53,10 @@ func (s *site) withQuery(p place, d *directive.Directive, path string) string {
 
 // compareQuestionMark is compare for $is_args, which is a question mark if there is a query, and empty otherwise.
 func (s *site) compareQuestionMark(p place, operator, value string) ([]place, fate, string) {
-	if e, err := newExpression(value, operator == "~*"); operator != "=" && (err != nil || e.numGroups() > 0) {
+	if e, err := s.expression(value, operator == "~*"); operator != "=" && (err != nil || e.numGroups() > 0) {
 		return nil, uncertain, "this regex for $is_args is not converted: compare $args with an empty text"
 	}
-	switch with, without := fixed("?", operator, value), fixed("", operator, value); {
+	switch with, without := s.fixed("?", operator, value), s.fixed("", operator, value); {
 	case with == without:
 		return []place{p}, with, ""
 	case with == every:

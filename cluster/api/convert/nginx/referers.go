@@ -25,6 +25,7 @@ func (s *site) validReferers(at *scope, p place) (taken []place, f fate, why str
 				conditions = append(conditions, registry.Condition{Regex: blockedReferer})
 			case "server_names":
 				for _, names := range s.server.All("server_name") {
+					s.draft.Spend(d.At, len(names.Words))
 					for _, name := range names.Args() {
 						if strings.HasPrefix(name, "~") {
 							return nil, uncertain, noReferers

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 )
 
 // expression is a regular expression of nginx. It may match anywhere in a path.
@@ -45,6 +46,23 @@ func newExpression(text string, fold bool) (*expression, error) {
 	e.re = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(flags + text) })
 	_, err = syntax.Parse(e.whole, syntax.Perl)
 	return e, err
+}
+
+// spelled is an expression as the file has it.
+type spelled struct {
+	text string
+	fold bool
+}
+
+// expression is like newExpression, but it compiles each text only once. It is for those that many routes need.
+func (c *converter) expression(text string, fold bool) (*expression, error) {
+	if c.draft.Owe(1); c.compiled == nil {
+		c.compiled = map[spelled]func() (*expression, error){}
+	}
+	return directive.Once(c.compiled, spelled{text, fold}, func() func() (*expression, error) {
+		e, err := newExpression(text, fold)
+		return func() (*expression, error) { return e, err }
+	})()
 }
 
 // matches reports whether the expression is found in a path. Most expressions need not be compiled for that.

@@ -4,13 +4,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 )
 
 // scope is a block with those around it, from which it inherits.
 type scope struct {
 	*directive.Directive
-	up *scope
+	up     *scope
+	budget *convert.Budget // It pays for the searches. It is nil in a scope that inherits nothing.
 	// A route asks for about a hundred directives, and a file has few of them. These two fields end most searches at once.
 	names nameFilter // It has the names in this block, and in those around it.
 	// module is grpc, fastcgi or uwsgi if requests go to servers by that module. Its settings begin with this word in place of proxy.
@@ -37,7 +39,7 @@ func newScope(d *directive.Directive, up *scope) *scope {
 		s.module = strings.TrimSuffix(passes[0].Name(), "_pass")
 	}
 	if up != nil {
-		if s.names = up.names; (d.Name() == "if" || d.Name() == "limit_except") && len(d.All(proxiedContent...)) == 0 {
+		if s.names, s.budget = up.names, up.budget; (d.Name() == "if" || d.Name() == "limit_except") && len(d.All(proxiedContent...)) == 0 {
 			s.module = up.module
 		}
 	}
@@ -53,6 +55,23 @@ func (s *scope) isGateway() bool { return s.module == "fastcgi" || s.module == "
 // list returns directives that can stand several times, such as proxy_set_header. A block that has one of
 // them inherits none.
 func (s *scope) list(names ...string) []*directive.Directive {
+	found := s.search(names...)
+	// The callers read such a list for each route, and some compare its entries with each other. Networks are only copied.
+	if n := len(found) - usualList; n > 0 && s.budget != nil {
+		cost := n * (4 + n/16)
+		if names[0] == "allow" || names[0] == "set_real_ip_from" {
+			cost = n / 32
+		}
+		s.budget.Spend(found[usualList].At, cost)
+	}
+	return found
+}
+
+// usualList is the length up to which the cost of a route pays for a list.
+const usualList = 32
+
+// search is like list, but it takes nothing from the budget.
+func (s *scope) search(names ...string) []*directive.Directive {
 	if s != nil && s.module != "" {
 		names = slices.Clone(names)
 		for i, name := range names {
@@ -72,7 +91,7 @@ func (s *scope) list(names ...string) []*directive.Directive {
 
 // get returns a directive that can stand once, or nil.
 func (s *scope) get(name string) *directive.Directive {
-	if found := s.list(name); len(found) > 0 {
+	if found := s.search(name); len(found) > 0 {
 		return found[len(found)-1]
 	}
 	return nil

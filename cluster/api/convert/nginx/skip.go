@@ -18,13 +18,13 @@ type skipper struct {
 	afterBreak map[*directive.Directive]bool
 }
 
-func newSkipper(known *overlaps) skipper {
+func newSkipper(c *converter) skipper {
 	s := skipper{unmatched: map[*directive.Directive]bool{}, afterBreak: map[*directive.Directive]bool{}}
 	s.byPath.KeysOf = func(d *directive.Directive) []string {
 		if d.Name() != "rewrite" {
 			return nil
 		}
-		e, err := known.expression(d.Arg(1))
+		e, err := c.expression(d.Arg(1), false)
 		if err != nil || e.beginning() == "" {
 			return nil
 		}

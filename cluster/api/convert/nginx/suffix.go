@@ -79,7 +79,7 @@ func (s *site) stepsTellApart(block *directive.Directive, longer longerPaths) bo
 	return slices.ContainsFunc(block.All("if", "rewrite"), func(d *directive.Directive) bool {
 		s.draft.Spend(d.At, costOfMatching)
 		if d.Name() == "rewrite" {
-			e, err := s.overlaps.expression(d.Arg(1))
+			e, err := s.expression(d.Arg(1), false)
 			return err != nil || longer.newIn(e.whole)
 		}
 		return s.hasPath(strings.Join(d.Args(), " "), 0) || s.stepsTellApart(d, longer)

@@ -90,7 +90,7 @@ func (c *converter) httpListener(socket *socket) {
 	c.clientsOf(l, socket)
 	s := &site{converter: c, listener: l, port: socket.port, secure: socket.listen.secure, several: len(socket.servers) > 1, names: convert.Names{}, byAddress: map[*server]bool{}}
 	s.pages, s.commonPages = map[pageOfServer]pageText{}, havePagesInCommon(socket.servers)
-	s.skipper = newSkipper(&c.overlaps)
+	s.skipper = newSkipper(c)
 	s.addressField = sharedAddressField(socket)
 	s.mayTrust = slices.ContainsFunc(socket.servers, (*server).mayTrust)
 	l.Limits.Body = s.longestBody(socket)

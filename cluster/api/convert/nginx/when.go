@@ -62,7 +62,7 @@ func (s *site) compareText(p place, d *directive.Directive, source, operator, va
 		}
 		w.Not, exact = w.Equals == "", exact && alsoExact
 	} else {
-		e, err := newExpression(value, operator == "~*")
+		e, err := s.expression(value, operator == "~*")
 		if err != nil || len(e.whole) > registry.MaxPattern {
 			return nil, uncertain
 		}
@@ -99,7 +99,7 @@ func (s *site) compareEntry(p place, m, entry *directive.Directive) ([]place, fa
 	operator, value := comparison(m, entry)
 	if operator == "=" && value != "" {
 		operator, value = "~*", "^"+regexp.QuoteMeta(value)+"$" // A map ignores the letter case.
-	} else if text, ok, _ := s.whenText(p, m.Arg(1)); ok && operator != "=" && fixed("", operator, value) == every {
+	} else if text, ok, _ := s.whenText(p, m.Arg(1)); ok && operator != "=" && s.fixed("", operator, value) == every {
 		p, _ = p.meeting(registry.When{Text: text}) // A map tries no regex on an empty text.
 	}
 	if taken, f = s.compareText(p, entry, m.Arg(1), operator, value); f == uncertain {

@@ -18,9 +18,7 @@ listeners:
       - {name: files-t-denied, path_regex: "/files/\u00E9t\u00E9.*", respond: {status: 403, body: "403 Forbidden\n"}}
       - {name: files, path: /files/, pool: site, rewrite: {host: "site:8080", reverse: true}}
       - {name: api-slash, path_exact: /api, redirect: {path: /api/, status: 301}}
-      - name: api
-        path_regex: "/api/.*(?i)[\\x80-\\x{17E}\\x{180}-\\x{2129}\\x{212B}-\\x{10FFFF}].*"
-        respond: {status: 403, body: "403 Forbidden\n"}
+      - {name: api, path_regex: "/api/.*(?i)(?-i:[^\\x00-\\x7F]).*", respond: {status: 403, body: "403 Forbidden\n"}}
       - {name: api-2, path: /api/, pool: site, rewrite: {host: "site:8080", reverse: true}}
       - {name: de-slash, path_exact: /de, redirect: {path: /de/, status: 301}}
       # Ask 8231: /de/%C3%BCber /de/%C3%B6l /de/caf%C3%A9 /de/uber /files/%C3%A9t%C3%A9 /files/ete
