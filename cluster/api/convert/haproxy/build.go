@@ -328,7 +328,8 @@ func (b *builder) rewritten(r *rule, changes *changes, w *rewriting) bool {
 		b.c.account.Say(w.line, convert.Lost, err.Error())
 		return false
 	}
-	if w.sure && !all {
+	inQuery := w.sure && !all && w.orInQuery != "" && r.does.pool && len(changes.inOrder) == 1
+	if w.sure && !all && !inQuery {
 		b.c.account.Say(w.line, convert.Lost, "a route can replace a part of the path, but not of the query: begin the regex with ^")
 	}
 	have := b.have
@@ -343,7 +344,10 @@ func (b *builder) rewritten(r *rule, changes *changes, w *rewriting) bool {
 			b.add(route, r, changes, v.path+w.query)
 		}
 	}
-	return all
+	if inQuery {
+		b.addWithPath(r, changes, w.orInQuery)
+	}
+	return all || inQuery
 }
 
 // checked returns a new path in a form that can be checked. A group at its beginning holds the first slash.

@@ -24,6 +24,10 @@ type rewriting struct {
 
 	intoQuery bool // The text of with has a new query too, which can use the groups.
 
+	// orInQuery is the new path and query for requests in whose path the regex is not found, since HAProxy looks in the
+	// query next. It is empty if no filter does that, or if a later rule reads the query.
+	orInQuery string
+
 	ofSent bool   // It takes the path as the client has sent it, whatever earlier rules have made of that.
 	swaps  []swap // They do the same with the requests at this point; nil: none do. See settled.
 

@@ -18,6 +18,9 @@ const untold subject = "untold"
 
 // conditionOf returns the condition of a rule as one on what the client has sent, and reports the rule if there is none.
 func (b *builder) conditionOf(r *rule) *formula {
+	if mentions(r.when, query, wholeQuery, rawTarget) {
+		b.readQuery()
+	}
 	sent := b.asSent(r.when)
 	if sent != r.when && mentions(r.when, path) {
 		for _, before := range b.changes {

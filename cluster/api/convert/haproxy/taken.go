@@ -70,6 +70,9 @@ func (b *builder) withEarlierValues(r *rule) *rule {
 	if r.does.asks != nil && r.does.asks.users != "" {
 		parts = append(parts, partOf(user, ""))
 	}
+	if slices.Contains(parts, "?") {
+		b.readQuery()
+	}
 	plain := e != nil && (r.line.Arg(1) == "set-header" || r.line.Arg(1) == "add-header") && !unchanging().MatchString(textOf(r.line)) && !hasFilters(e.value)
 	values := map[string]string{}
 	for _, part := range parts {

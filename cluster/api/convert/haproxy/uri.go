@@ -60,7 +60,9 @@ func (c *converter) rewriting(s *section, line *directive.Directive, name string
 	case source != "path" && !withQuery:
 		c.partly = "HAProxy sends the query twice, since " + source + " already includes it, but the route sends it once: use path if you want it once"
 	case source != "path":
-		matches, err = c.inURI(w)
+		if matches, err = c.inURI(w); err == nil && matches.op == always && w.part && before == "" {
+			w.orInQuery = replacedInQuery(calls(expression)[1])
+		}
 	case withQuery && query != "%[query]":
 		if w.query, err = c.format(s, "?"+query); err == nil {
 			err = fits("redirect_path", "/"+strings.ReplaceAll(w.query, "?", "q"))
@@ -70,6 +72,26 @@ func (c *converter) rewriting(s *section, line *directive.Directive, name string
 		}
 	}
 	return w, matches, err
+}
+
+// replacedInQuery returns the path and the query of a request after a regsub on the query alone, or "".
+func replacedInQuery(regsub call) string {
+	query, err := withConverters("${query}", []call{regsub})
+	// An anchor would match at the beginning of the query, and changes.apply turns $$ into %24 even inside a filter.
+	if err != nil || strings.Contains(regsub.args[0], "^") || strings.Contains(regsub.args[0], `\A`) || strings.Contains(query, "$$") {
+		return ""
+	}
+	return "${path}?" + query
+}
+
+// readQuery notes that a rule reads the query behind the rewritings so far. It sees the query that the client has sent,
+// so they must not change it.
+func (b *builder) readQuery() {
+	for _, before := range b.changes {
+		if w := before.does.replaces; w != nil {
+			w.orInQuery = ""
+		}
+	}
 }
 
 // withoutPrefix finds the expressions that take a prefix off the path. Its group is that prefix.
