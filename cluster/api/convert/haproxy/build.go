@@ -159,6 +159,10 @@ func (b *builder) run(rules []*rule) {
 		b.work += r.when.size() * (16 + len(b.changes))
 		b.c.draft.Spend(r.line.At, b.work/workOfUnit)
 		b.work %= workOfUnit
+		if when := b.withInserted(r.when); when != r.when {
+			r = new(*r)
+			r.when = when
+		}
 		when := b.conditionOf(r)
 		b.checkFields(r)
 		b.c.checkPort(b.l, r.line, r.when)

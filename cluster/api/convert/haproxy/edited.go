@@ -40,7 +40,13 @@ func (e *edited) repeats(when *formula) bool {
 // afterEdits returns what the rules so far make of an atom. If they leave it to the request, it is open. sure is false
 // if it depends on a value that differs from request to request.
 func (b *builder) afterEdits(a *atom) (v truth, sure bool) {
-	for _, r := range slices.Backward(b.changes) {
+	v, unsure := b.afterSome(a, b.changes)
+	return v, unsure < 0
+}
+
+// afterSome is afterEdits for the given rules. unsure is the index of the rule that sets such a value, or -1.
+func (b *builder) afterSome(a *atom, changes []*rule) (v truth, unsure int) {
+	for i, r := range slices.Backward(changes) {
 		e := r.does.edits
 		if !e.concerns(a) {
 			continue
@@ -56,22 +62,22 @@ func (b *builder) afterEdits(a *atom) (v truth, sure bool) {
 		}
 		switch {
 		case e.how == "del":
-			return no, true
+			return no, -1
 		case a.on == cookie:
-			return open, false
+			return open, i
 		case a.texts == nil:
-			return yes, true
+			return yes, -1
 		case e.how == byClaim || strings.Contains(e.value, "${") || hasMark(e.value):
-			return open, false
+			return open, i
 		case e.how != "set" && (a.compare == registry.CompareFirst || a.compare == registry.CompareFirstItem):
-			return open, false // The added value is the first one only if the client has sent none.
+			return open, i // The added value is the first one only if the client has sent none.
 		case a.meets(value):
-			return yes, true
+			return yes, -1
 		case e.how == "set" || a.takesLast():
-			return no, true
+			return no, -1
 		}
 	}
-	return open, true
+	return open, -1
 }
 
 // checkFields reports a rule with a condition on a field to which an earlier one has given a part of the request.
