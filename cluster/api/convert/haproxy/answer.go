@@ -63,12 +63,12 @@ func headerTexts(m map[string]string) []string {
 
 // refuse reads rules that answer by themselves, ask for a password, or limit clients.
 func (c *converter) refuse(s *section, l *convert.Listener, line *directive.Directive, name string, args []string, when *formula) ([]*rule, error) {
-	if rest, limits := when.with(over, yes); len(limits) > 0 && name != "auth" && (name != "return" || refusalOf(line) != 0) {
+	if mentions(when, over) && name != "auth" && (name != "return" || refusalOf(line) != 0) {
 		exempt, others := c.allowedBefore(s, line)
 		if others {
 			l = nil // Only routes can leave these requests out.
 		}
-		return c.limit(s, l, line, when, rest, limits, exempt)
+		return c.limitOr(s, l, line, when, exempt, func(rest *formula) ([]*rule, error) { return c.refuse(s, l, line, name, args, rest) })
 	}
 	if rest, users := when.with(user, no); len(users) > 0 {
 		return c.askUser(s, line, args, when, rest, users)

@@ -81,7 +81,7 @@ func (c *converter) findBans() {
 
 // banRule returns a line as a rule of a ban, or nil if it is none.
 func (c *converter) banRule(s *section, line *directive.Directive) (*banRule, mark) {
-	at, ofRequests := map[string]int{"http-request": 1, "tcp-request": 2}[line.Words[0]]
+	at, ofRequests := map[string]int{"http-request": 1, "tcp-request": 2, "use_backend": 1}[line.Words[0]]
 	i := slices.Index(line.Words, "if")
 	if !ofRequests || s.kind == "defaults" || i <= at || i == len(line.Words)-1 {
 		return nil, mark{}
@@ -94,12 +94,15 @@ func (c *converter) banRule(s *section, line *directive.Directive) (*banRule, ma
 		}
 		return r.of(mark{c.tableByAddress(s, line, m[3]), m[1] + m[2]})
 	}
-	if r.refuses = slices.Contains([]string{"deny", "reject", "silent-drop", "tarpit", "return"}, line.Words[at]); !r.refuses {
-		return nil, mark{}
-	}
 	before, test, acl := lastTerm(s, terms)
 	m, verb := c.markOf(s, line, test)
 	if r.acl = acl; m.table == nil {
+		return nil, mark{}
+	}
+	if r.refuses = slices.Contains([]string{"deny", "reject", "silent-drop", "tarpit", "return"}, line.Words[at]); line.Words[0] == "use_backend" {
+		_, r.refuses = c.refusalBy(line)
+	}
+	if !r.refuses {
 		return nil, mark{}
 	}
 	switch compared := strings.Join(test[1:], " "); {

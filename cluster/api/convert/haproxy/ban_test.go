@@ -24,6 +24,8 @@ func TestBans(t *testing.T) {
 		{name: "some networks are left out", rules: start + refuses + "http-request deny if !{ src 10.0.0.0/8 } fast flag", has: "ban: 10m"},
 		{name: "the only backend raises it", rules: start + refuses + "default_backend c\n" + behind, has: ", rate: 3, burst: 30, ban: 10m}]"},
 		{name: "two frontends share the table", rules: start + refuses + raises + "frontend two\nbind :81\ndefault_backend a\n" + strings.Replace(start[len(table):], "src\n", "src table web\n", 1) + refuses + raises, has: banned},
+		{name: "a backend refuses the client", rules: start + refuses + "use_backend c if fast flag\nbackend c\nhttp-request deny", has: banned},
+		{name: "a backend refuses banned clients", rules: start + raises + "use_backend c if { sc0_get_gpc0 gt 0 }\nbackend c\nhttp-request deny", has: banned},
 		{name: "nothing reads the counter", rules: start + raises, has: limited},
 		{name: "nothing reads what an action raises", rules: start + "http-request sc-inc-gpc0(0) if fast", has: "pool: rest\n    underscores: keep\n    limits: {header_line: 16384}\n    unreachable_status"},
 

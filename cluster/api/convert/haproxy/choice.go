@@ -11,7 +11,7 @@ import (
 
 // useBackend reads a use_backend. It makes several rules where the name of the backend depends on the
 // request. otherwise are the rules for requests for which no use_backend holds.
-func (c *converter) useBackend(s *section, line *directive.Directive, otherwise []*rule) []*rule {
+func (c *converter) useBackend(s *section, l *convert.Listener, line *directive.Directive, otherwise []*rule) []*rule {
 	words, when, err := c.condition(s, line.Args())
 	c.whole(line)
 	if err != nil || len(words) == 0 {
@@ -40,6 +40,13 @@ func (c *converter) useBackend(s *section, line *directive.Directive, otherwise 
 		return nil
 	}
 	c.account.Say(line, convert.Converted, "")
+	if mentions(when, over) && c.valued == nil {
+		rules, err := c.limitByBackend(s, l, line, when)
+		if err != nil {
+			c.account.Say(line, convert.Lost, err.Error())
+		}
+		return rules
+	}
 	return []*rule{{line: line, when: when, does: action{to: to}}}
 }
 

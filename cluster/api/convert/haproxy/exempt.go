@@ -17,6 +17,9 @@ func phaseOf(line *directive.Directive) int {
 	if i := slices.Index(kinds, line.Arg(1)); i >= 0 && line.Words[0] == "tcp-request" {
 		return i
 	}
+	if line.Words[0] == "use_backend" {
+		return len(kinds) + 1
+	}
 	return len(kinds)
 }
 
@@ -67,11 +70,11 @@ func (c *converter) allowedBefore(s *section, rule *directive.Directive) (networ
 
 // answerBefore returns a rule that answers requests by itself before HAProxy gets to a limit, or nil.
 func answerBefore(s *section, limit *directive.Directive) *directive.Directive {
-	if limit.Words[0] != "http-request" {
+	if limit.Words[0] != "http-request" && limit.Words[0] != "use_backend" {
 		return nil
 	}
-	for _, line := range s.lines()[:max(slices.Index(s.lines(), limit), 0)] {
-		if begins(line, "http-request", "return") && refusalOf(line) == 0 {
+	for _, line := range s.lines() {
+		if begins(line, "http-request", "return") && refusalOf(line) == 0 && precedes(s, line, limit) {
 			return line
 		}
 	}

@@ -18,26 +18,37 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
+// limitOr makes a limit of each alternative of a condition that has one. refuse makes the rules for the other alternatives.
+func (c *converter) limitOr(s *section, l *convert.Listener, line *directive.Directive, when *formula, exempt []netip.Prefix, refuse func(*formula) ([]*rule, error)) (all []*rule, err error) {
+	var others []*formula
+	for _, one := range when.alternatives() {
+		rest, limits := one.with(over, yes)
+		if len(limits) == 0 {
+			others = append(others, one)
+			continue
+		}
+		rules, err := c.limit(s, l, line, one, rest, limits, exempt)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, rules...)
+	}
+	if others == nil {
+		return all, nil
+	}
+	rules, err := refuse(join(or, others...))
+	return append(all, rules...), err
+}
+
 // limit makes a limit of a rule that refuses clients above one. rest is the condition without it. exempt
 // are networks that earlier rules have accepted.
 func (c *converter) limit(s *section, l *convert.Listener, line *directive.Directive, when, rest *formula, limits []*atom, exempt []netip.Prefix) ([]*rule, error) {
+	const combined = unable("a limit cannot be combined with other conditions in this way: write a separate rule for each limit that refuses the clients that exceed it")
 	if when.op == or && len(limits) > 1 {
-		var all []*rule
-		for _, one := range when.parts {
-			rest, own := one.with(over, yes)
-			if len(own) == 0 {
-				return nil, unable("a limit cannot be combined with other conditions in this way: write a separate rule for each limit that refuses the clients that exceed it")
-			}
-			rules, err := c.limit(s, l, line, one, rest, own, exempt)
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, rules...)
-		}
-		return all, nil
+		return c.limitOr(s, l, line, when, exempt, func(*formula) ([]*rule, error) { return nil, combined })
 	}
 	if other, _ := when.with(over, no); other.op != never || len(limits) > 1 {
-		return nil, unable("a limit cannot be combined with other conditions in this way: write a separate rule for each limit that refuses the clients that exceed it")
+		return nil, combined
 	}
 	r := new(*limits[0].limit)
 	if r.tracker != nil && precedes(s, line, r.tracker) {
@@ -50,12 +61,13 @@ func (c *converter) limit(s *section, l *convert.Listener, line *directive.Direc
 	if r.onlyIPv4 {
 		exempt = unique(slices.Concat(exempt, convert.Everyone()[1:]))
 	}
-	r.refusal = refusalOf(line)
+	answer, _ := c.refusalBy(line)
+	r.refusal = answer.status
 	note := fmt.Sprintf("clients that exceed the limit get status %d", cmp.Or(r.refusal, http.StatusTooManyRequests))
 	if r.refusal == http.StatusTooManyRequests {
 		r.refusal = 0
 	}
-	if hasContent(line) {
+	if answer.content {
 		note += " with the listener's error page, not with the body or the headers of this rule"
 	}
 	if r.opened && (l == nil || l.Protocol.HTTP()) {

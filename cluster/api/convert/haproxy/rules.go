@@ -37,7 +37,7 @@ func (c *converter) frontendRules(s *section, l *convert.Listener) []*rule {
 	var before []*rule
 	for _, line := range s.lines() {
 		if line.Words[0] == "use_backend" {
-			rules, err := c.withValues(s, line, func() ([]*rule, error) { return c.useBackend(s, line, choice), nil })
+			rules, err := c.withValues(s, line, func() ([]*rule, error) { return c.useBackend(s, l, line, choice), nil })
 			if err != nil {
 				c.account.Say(line, convert.Lost, err.Error())
 			}
