@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,6 +28,10 @@ func (c *converter) stick(s *section, p *convert.Pool, http bool) {
 			} else {
 				c.account.Say(line, convert.Converted, "Pharos uses a hash instead of a stick table")
 			}
+			continue
+		}
+		if line.Arg(1) == "match" && !c.remembers(cmp.Or(places(line.Words, "table")["table"], s.name)) {
+			c.account.Say(line, convert.NotNeeded, "no stick rule stores a server in this table, so this rule never finds one: for persistence, set balance to a hash")
 			continue
 		}
 		if strings.HasPrefix(words["on"]+words["match"], sessionID) {
@@ -66,6 +71,19 @@ func (c *converter) stick(s *section, p *convert.Pool, http bool) {
 		c.account.Say(line, convert.Converted, note)
 		c.account.Keep(line, &p.Comments, "balance")
 	}
+}
+
+// remembers reports whether a rule or a peer may store servers in the stick table of a name.
+func (c *converter) remembers(name string) bool {
+	if table := c.table(name); table == nil || slices.Contains(table.last("stick-table").Words, "peers") {
+		return true
+	}
+	return slices.ContainsFunc(c.sections, func(s *section) bool {
+		c.draft.Spend(s.head.At, 1)
+		return slices.ContainsFunc(s.named("stick"), func(d *directive.Directive) bool {
+			return d.Arg(1) != "match" && cmp.Or(places(d.Words, "table")["table"], s.name) == name
+		})
+	})
 }
 
 // hashBy has a pool hash a part of requests, and reports whether it can.

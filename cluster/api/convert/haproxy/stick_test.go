@@ -13,6 +13,8 @@ func TestWhatAPoolHashes(t *testing.T) {
 		{name: "a part of a cookie", rules: own + "stick on cookie(id),field(1,.)", lost: "session persistence can use only"},
 		{name: "the first segment", rules: own + "stick on path,field(2,/)", has: "balance: uri_hash\n    hash: {segments: 1}"},
 		{name: "a later segment", rules: own + "stick on path,field(3,/)", lost: "session persistence can use only"},
+		{name: "nothing stores a server", rules: own + "stick-table type ip size 1k\nstick match src", has: "name: own\n    balance: round_robin", note: "never finds one"},
+		{name: "another rule stores it", rules: own + "stick-table type ip size 1k\nstick match src\nstick store-request src", has: "balance: source_hash"},
 		{name: "a table comes first", rules: own + "balance uri depth 1\nstick on urlp(id)", has: "hash: {name: id}"},
 	})
 }
