@@ -225,7 +225,7 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 	if name := all[0].name; (name == "req.ssl_ver" || name == "req_ssl_ver") && len(all) == 1 {
 		return c.ofRecordVersion(s, with)
 	}
-	if c.staysZero(all, with) {
+	if c.staysZero(all, with) || c.neverCounts(s, all, with) {
 		return &formula{op: never}, nil
 	}
 	e, err := c.sample(s, words[0])

@@ -39,7 +39,9 @@ type banRule struct {
 
 	ban    time.Duration // If the rule raises the mark, the ban lasts this long. It is 0 if no rule reads the mark.
 	kept   bool          // A limit has got the ban.
-	narrow bool          // That limit is not for all requests of the section, or another one could not have the ban.
+	narrow bool          // That limit is not for all requests of the section.
+
+	partial bool // A limit of the rule cannot have a ban.
 }
 
 var (
@@ -225,7 +227,7 @@ func (c *converter) banOf(line *directive.Directive, limit *rate, rest *formula)
 		return 0
 	}
 	if limit.perSecond == 0 || !limit.byAddressAlone() {
-		r.narrow = true
+		r.partial = true
 		return 0
 	}
 	r.kept, r.narrow = true, r.narrow || !onlyNetworks(rest)
@@ -248,6 +250,8 @@ func (c *converter) settleBans() {
 			switch other, short := others[b.counter], c.fallsShort(b, r.section); {
 			case other != nil:
 				c.account.Say(r.line, convert.Lost, fmt.Sprintf("Pharos bans clients only for exceeding a rate, so the ban in line %d is not converted: list such clients in deny", other.At.Line))
+			case short != nil && short.kept && short.partial:
+				c.account.Say(r.line, convert.Lost, fmt.Sprintf("only some limits of line %d ban clients: Pharos bans for a rate per address, and only refuses those that exceed another limit", short.line.At.Line))
 			case short != nil && !short.kept:
 				c.account.Say(r.line, convert.Lost, fmt.Sprintf("the ban in line %d is not converted: Pharos bans only for a request rate per address, or for a connection rate on non-HTTP listeners", short.line.At.Line))
 			case short != nil:
@@ -273,7 +277,7 @@ func (c *converter) fallsShort(b *ban, s *section) *banRule {
 
 // bansAt reports whether the limit of a raiser bans clients from all requests to a section.
 func (c *converter) bansAt(s *section, raiser *banRule) bool {
-	if outcome, _ := c.account.Outcome(raiser.line); outcome != convert.Converted || !raiser.kept || raiser.narrow {
+	if outcome, _ := c.account.Outcome(raiser.line); outcome != convert.Converted || !raiser.kept || raiser.narrow || raiser.partial {
 		return false
 	}
 	only := s.last("default_backend")

@@ -15,6 +15,7 @@ func TestBans(t *testing.T) {
 		limited = "client_limit: {rate: 3, burst: 30, refusal_status: 403}"
 		behind  = "backend c\nserver s 192.0.2.4:80\ntcp-request content reject if { src_http_req_rate(web) gt 30 } { src_inc_gpc0(web) }\n"
 	)
+	arrays := strings.Replace(start, "gpc0,gpt0", "gpc(2),gpt(1)", 1)
 	checkWays(t, []way{
 		{name: "a sample raises the counter", rules: start + refuses + raises, has: banned, note: "the ban is part of the limit", goes: map[string]string{"h/": "rest"}},
 		{name: "an action raises it", rules: start + "http-request sc-inc-gpc0(0) if fast\nhttp-request deny deny_status 503 if { sc_get_gpc0(0) ge 1 }", has: "ban: 10m, refusal_status: 503}"},
@@ -26,6 +27,10 @@ func TestBans(t *testing.T) {
 		{name: "two frontends share the table", rules: start + refuses + raises + "frontend two\nbind :81\ndefault_backend a\n" + strings.Replace(start[len(table):], "src\n", "src table web\n", 1) + refuses + raises, has: banned},
 		{name: "a backend refuses the client", rules: start + refuses + "use_backend c if fast flag\nbackend c\nhttp-request deny", has: banned},
 		{name: "a backend refuses banned clients", rules: start + raises + "use_backend c if { sc0_get_gpc0 gt 0 }\nbackend c\nhttp-request deny", has: banned},
+		{name: "a tag in an array", rules: arrays + "http-request sc-set-gpt(0,0) 1 if fast\nhttp-request deny if { sc_get_gpt(0,0) eq 1 }", has: banned},
+		{name: "a counter in an array", rules: arrays + "http-request sc-inc-gpc(1,0) if fast\nhttp-request deny if { src_get_gpc(1) gt 0 }", has: banned},
+		{name: "another element of the array", rules: arrays + "http-request sc-inc-gpc(1,0) if fast\nhttp-request deny if { src_get_gpc(0) gt 0 }", lost: "cannot match on src_get_gpc0"},
+		{name: "a rate or open connections raise it", rules: start + refuses + "http-request sc-inc-gpc0(0) if fast || { src_conn_cur gt 4 }", has: "ban: 10m", lost: "only some limits of line"},
 		{name: "nothing reads the counter", rules: start + raises, has: limited},
 		{name: "nothing reads what an action raises", rules: start + "http-request sc-inc-gpc0(0) if fast", has: "pool: rest\n    underscores: keep\n    limits: {header_line: 16384}\n    unreachable_status"},
 

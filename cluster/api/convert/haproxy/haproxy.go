@@ -91,6 +91,7 @@ type converter struct {
 	changed   map[string]string                        // It maps a request part (see partOf) to the first words of a rule that changes it.
 	takenOnce map[string]bool                          // A variable, a capture, a map or the name of a backend takes these header fields.
 	shared    map[string]bool                          // A line reads these header fields, or lines change them in different ways.
+	counted   map[string]bool                          // It caches the results of anyTableHas.
 	raised    map[string]bool                          // It says for the counter kinds gpc and gpt whether anything changes them.
 
 	env      environment
@@ -129,7 +130,8 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 		forced: map[*directive.Directive]*section{}, writers: map[string][]*directive.Directive{}, elsewhere: map[string]bool{},
 		assigned: map[[2]*directive.Directive][]assignment{}, changed: map[string]string{}, shared: map[string]bool{}, takenOnce: map[string]bool{}, raised: map[string]bool{},
 		written: map[*directive.Directive][]string{}, sendHost: map[*convert.Pool]bool{}, hosted: map[*section]map[string]*section{}, tokenKeys: map[*directive.Directive]string{},
-		merges: map[*section]bool{}, raisers: map[*directive.Directive]*banRule{}, allows: map[*directive.Directive]*formula{}, untracked: map[*directive.Directive][]netip.Prefix{},
+		counted: map[string]bool{},
+		merges:  map[*section]bool{}, raisers: map[*directive.Directive]*banRule{}, allows: map[*directive.Directive]*formula{}, untracked: map[*directive.Directive][]netip.Prefix{},
 	}
 	c.account.Budget = &draft.Budget
 	c.env, c.unknowns = environment{draft.System, map[string]string{}}, map[*directive.Directive]error{}

@@ -104,9 +104,14 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 		if number == "" && len(one.args) > 0 {
 			number, one.args = one.args[0], one.args[1:]
 		}
-		lines := slices.DeleteFunc(slices.Clone(s.lines()), func(d *directive.Directive) bool { return tracking(d) == nil || tracking(d)[0] != "track-sc"+number })
-		if table, counted, err = c.tracked(s, lines, &limit); err == nil {
-			limit.tracker = slices.MinFunc(lines, func(a, b *directive.Directive) int { return phaseOf(a) - phaseOf(b) })
+		in, lines := s, trackers(s, "track-sc"+number)
+		if front := c.onlyFrontend(s); len(lines) == 0 && front != nil {
+			in, lines = front, trackers(front, "track-sc"+number)
+		}
+		if table, counted, err = c.tracked(in, lines, &limit); err == nil {
+			if in == s { // A frontend has tracked the client before any rule of its backend.
+				limit.tracker = slices.MinFunc(lines, func(a, b *directive.Directive) int { return phaseOf(a) - phaseOf(b) })
+			}
 			if len(one.args) > 0 && c.table(one.args[0]) != table {
 				err = unable("this rule reads a different table from the one in its track-sc: use the counter that tracks that table")
 			}
@@ -177,6 +182,25 @@ func tracking(d *directive.Directive) []string {
 	return nil
 }
 
+// trackers returns the lines of a section that have an action such as track-sc0.
+func trackers(s *section, action string) []*directive.Directive {
+	return slices.DeleteFunc(slices.Clone(s.lines()), func(d *directive.Directive) bool { return tracking(d) == nil || tracking(d)[0] != action })
+}
+
+// onlyFrontend returns the frontend from which a backend gets all its requests, if that has no other backend. Otherwise it
+// returns nil, since a limit of the backend would not count the same requests as the frontend.
+func (c *converter) onlyFrontend(s *section) *section {
+	if s.kind != "backend" {
+		return nil
+	}
+	c.draft.Spend(s.head.At, len(c.sections))
+	all := slices.DeleteFunc(slices.Clone(c.sections), func(front *section) bool { return !leadsTo(front, s) })
+	if len(all) != 1 || all[0].last("use_backend") != nil {
+		return nil
+	}
+	return all[0]
+}
+
 // onConnection reports whether HAProxy applies a rule once for each connection, and not for each request.
 func onConnection(d *directive.Directive) bool {
 	return begins(d, "tcp-request", "connection") || begins(d, "tcp-request", "session")
@@ -213,7 +237,7 @@ func (c *converter) trackedIn(table *section, key string, limit *rate) (*formula
 // requests are counted. It puts what a client is told by into the limit.
 func (c *converter) tracked(s *section, lines []*directive.Directive, limit *rate) (table *section, counted *formula, err error) {
 	if len(lines) == 0 {
-		return nil, nil, unable("no directive tracks clients for this counter")
+		return nil, nil, unable("another section tracks the clients, and counts other requests too: move this rule to that section")
 	}
 	words := tracking(lines[0])[1:]
 	limit.byRequest, limit.beforeHeader = !slices.ContainsFunc(lines, onConnection), slices.ContainsFunc(lines, beforeHeader)
@@ -262,66 +286,4 @@ func (c *converter) tracked(s *section, lines []*directive.Directive, limit *rat
 		return c.table(name), counted, nil
 	}
 	return s, counted, nil
-}
-
-var (
-	// ofOwnCounter finds the samples that read a general purpose counter or tag. One of its groups is gpc or gpt.
-	ofOwnCounter = convert.Pattern(`^(?:sc[0-9]?|src)_(?:get_(gp[ct])[01]?|(gpc)[01]?_rate)$`)
-	raises       = convert.Pattern(`(?:inc|set|add)[-_](gp[ct])`)
-)
-
-// staysZero reports whether a condition never holds, since it is on a counter that nothing in the file changes.
-func (c *converter) staysZero(all []call, with comparison) bool {
-	m := ofOwnCounter().FindStringSubmatch(all[0].name)
-	if m == nil || len(all) > 1 {
-		return false
-	}
-	kind := m[1] + m[2]
-	if _, known := c.raised[kind]; !known {
-		c.raised[kind] = c.raises(kind)
-	}
-	holds, err := with.decide("int", "0")
-	return !c.raised[kind] && err == nil && holds.op == never
-}
-
-// raises reports whether something may change the counters of a kind. If not, it says so of their tables.
-func (c *converter) raises(kind string) bool {
-	var tables []*directive.Directive
-	named := c.namedInRules()
-	for _, s := range c.sections {
-		for _, line := range s.own {
-			if line.Words[0] == "acl" && !named[line.Arg(1)] {
-				continue // HAProxy never evaluates it.
-			}
-			text := textOf(line)
-			if line.Words[0] == "stick-table" && strings.Contains(text, kind) {
-				tables = append(tables, line)
-			}
-			if s.kind == "peers" || line.Words[0] == "stick-table" && slices.Contains(line.Words, "peers") ||
-				slices.ContainsFunc(raises().FindAllStringSubmatch(text, -1), func(m []string) bool { return m[1] == kind }) {
-				return true
-			}
-		}
-	}
-	for _, line := range tables {
-		c.account.Say(line, convert.Converted, "nothing in the file changes "+kind+", so rules treat it as 0: if you set it through HAProxy's socket to ban clients, list them in deny instead")
-	}
-	return false
-}
-
-// namedInRules has all words of the file that can be the name of an ACL in a condition.
-func (c *converter) namedInRules() map[string]bool {
-	named := map[string]bool{}
-	for _, s := range c.sections {
-		for _, line := range s.own {
-			for i, word := range line.Words {
-				if i != 1 || line.Words[0] != "acl" {
-					for _, name := range strings.FieldsFunc(word, func(r rune) bool { return strings.ContainsRune("!(),", r) }) {
-						named[name] = true
-					}
-				}
-			}
-		}
-	}
-	return named
 }

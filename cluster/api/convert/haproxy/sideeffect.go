@@ -26,6 +26,8 @@ func (c *converter) sideEffect(line *directive.Directive, action string) bool {
 	switch {
 	case unneededActions[action] != "":
 		c.account.Say(line, convert.NotNeeded, unneededActions[action])
+	case c.changesNothing(line.Arg(1)):
+		c.account.Say(line, convert.NotNeeded, "no stick table stores this array, so the rule has no effect in HAProxy: to ban clients, set ban in client_limit")
 	case strings.HasPrefix(action, "track-sc"), strings.HasPrefix(action, "sc-inc-gpc"): // The rules that read the counters become limits.
 	case action == "normalize-uri": // See keepSlashes.
 	case slices.Contains([]string{"set-mark", "set-bc-mark", "set-fc-mark", "set-tos", "set-bc-tos", "set-fc-tos"}, action):
