@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"net/textproto"
 	"slices"
 	"strings"
 
@@ -79,6 +80,11 @@ func (c *converter) oldRule(s *section, line *directive.Directive) ([]*rule, err
 		}
 		if field, ok := fieldLine(words[0], words[1]); ok {
 			switch with := strings.TrimSpace(field.with); {
+			case matchesAll(field.regex) && with == `\1` && field.name != textproto.CanonicalMIMEHeaderKey(field.name) && !strings.EqualFold(field.name, "host"):
+				// A route writes a field that it sets in the letter case of the document.
+				return c.replaceField(s, line, []string{field.name, "(.*)", with}, when)
+			case with == "" && strings.EqualFold(field.name, "host"):
+				return nil, unable("Pharos cannot send an empty Host: if the server needs a fixed one, set rewrite.host")
 			case matchesAll(field.regex) && with == `\1`:
 				does.change = func(c *changes) error {
 					c.titleCase = true

@@ -49,3 +49,12 @@ func TestVerdictsOfHAProxy1(t *testing.T) {
 		{name: "the end of the line", rules: `reqideny ^[^:\ ]*\ .*\.php$`, lost: unclear},
 	})
 }
+
+func TestARuleOfHAProxy1ChangesTheLetterCaseOfAName(t *testing.T) {
+	checkWays(t, []way{
+		{name: "to capitals", rules: `reqirep ^x-team:(.*) X-Team:\1`, has: "title_case: true"},
+		{name: "to lower case", rules: `reqrep ^(X-Amz-Date:)(.*)$ x-amz-date:\2`, has: `set: {x-amz-date: "${header.x-amz-date}"}`},
+		{name: "to another case", rules: `reqirep ^soapaction:\ (.*) SOAPAction:\ \1`, has: `set: {SOAPAction: "${header.SOAPAction}"}`},
+		{name: "an empty host", rules: `reqirep ^Host: Host:\ `, lost: "cannot send an empty Host"},
+	})
+}

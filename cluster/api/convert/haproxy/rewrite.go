@@ -350,8 +350,14 @@ func literalOf(regex string) (literal, rest string) {
 // fieldRule is what reqrep does with one header field.
 type fieldRule struct{ name, regex, with string }
 
+// nameInGroup finds a regex whose first group is the name of a header field. Its groups are that name and the rest.
+var nameInGroup = convert.Pattern(`^\^\(([\w-]+:)\)(.*)$`)
+
 // fieldLine reads a regex for the line of a header field, and the text that replaces the whole line.
 func fieldLine(regex, with string) (f fieldRule, ok bool) {
+	if m := nameInGroup().FindStringSubmatch(regex); m != nil && !strings.Contains(with, `\1`) {
+		regex, with = m[1]+m[2], groupOf().ReplaceAllStringFunc(with, func(s string) string { return `\` + strconv.Itoa(int(s[1]-'0')-1) })
+	}
 	name, rest, found := strings.Cut(strings.TrimPrefix(regex, "^"), ":")
 	newName, value, replaced := strings.Cut(with, ":")
 	if !found || !replaced || !isToken(name) || !strings.EqualFold(name, newName) {
@@ -360,7 +366,7 @@ func fieldLine(regex, with string) (f fieldRule, ok bool) {
 	for _, blank := range []string{`\s*`, `\s+`, `[ ]*`, ` *`, ` +`, ` `} {
 		rest = strings.TrimPrefix(rest, blank)
 	}
-	return fieldRule{name, rest, value}, true
+	return fieldRule{newName, rest, value}, true
 }
 
 // someMethods finds the methods with which a regex for the request line begins, as in ^(GET|POST) /old.
