@@ -22,6 +22,8 @@ func (c *converter) filtered(s *section, all []call) (string, error) {
 		return "", err
 	case strings.HasSuffix(variable, ".address}") && len(all) > 1 && all[1].name == "base64":
 		return "", unable("HAProxy encodes the bytes of an address, but route variables have its text")
+	case variable == "${date.unix}" && len(all) > 1 && (all[1].name == "utime" || all[1].name == "ltime"):
+		return ofDate(all[1], all[2:])
 	case variable == "${path}": // A route for /a also takes /b/../a, whose first segment must not be b.
 		variable = "${path.normalized}"
 	case strings.EqualFold(variable, "${header.host}"):

@@ -200,6 +200,7 @@ var differences = []struct {
 	{"ip", convert.Pattern(`(^acl \S+|\{) (req\.)?f?hdr(_ip\(|\([^)]*\) -m ip)`), "the networks become a regex, which also accepts numbers above 255 in the host part of the address"},
 	{"%", convert.Pattern(`-header .*(%\[url\]|%HU)`), "the value is always the path and query; for HTTP/2 clients, HAProxy also includes the scheme and the host"},
 	{"%[date", convert.Pattern(`^http-(after-)?response .*%\[date`), "Pharos uses the time of the request, not the time of the response"},
+	{"ltime(", convert.Pattern(`,ltime\(`), "the time is in the time zone of each node"},
 	{"bind", convert.Pattern(`^(bind|ssl-default-bind-options) .*(ssl-min-ver (SSL|TLSv1\.[01])|force-tlsv1[01])`), "clients must use TLS 1.2 or later"},
 	{"),map", convert.Pattern(`str\([^)]*\),map(_str)?\(`), "the import uses the map's current value: to switch later, change the pool of the route"},
 	{"replace-value", convert.Pattern(`^http-response replace-value `), "Pharos treats the URL as one value, even if it contains a comma"},
