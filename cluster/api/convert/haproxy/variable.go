@@ -158,7 +158,7 @@ func (c *converter) writtenIn(s *section, name string) bool {
 func (c *converter) assignedIn(s *section, name string, reader *directive.Directive) (set []assignment, err error) {
 	within := reader != nil && reader.Words[0] == "http-request"
 	responds := c.responds()
-	var ends *directive.Directive // Some requests get from this rule to the reader, past those between them.
+	var ends []*directive.Directive // Some requests get from these rules to the reader, past those between them.
 	for _, line := range s.lines() {
 		if line == reader && within {
 			reader = nil
@@ -166,13 +166,11 @@ func (c *converter) assignedIn(s *section, name string, reader *directive.Direct
 		switch kind := line.Words[0]; {
 		case !slices.Contains(c.written[line], name):
 			if !within && (begins(line, "http-request", "allow") || responds && c.at.Words[0] == "http-after-response" && answers(line)) {
-				ends = line
+				ends = append(ends, line)
 			}
 		case kind == "http-request" && within && reader == nil, stageOf(kind, true) != onRequest && !responds:
 		case kind != "http-request" || line.Arg(1) != "set-var("+name+")":
 			return nil, unable(fmt.Sprintf("line %d changes the variable %s, but only a plain http-request set-var can be converted", line.At.Line, name))
-		case ends != nil:
-			return nil, unable(fmt.Sprintf("because of the rule in line %d, some requests do not get the variable %s: set it before that rule", ends.At.Line, name))
 		case len(set) >= maxAssignments:
 			return nil, unable(fmt.Sprintf("more than %d rules set the variable %s: write a route for each value", maxAssignments, name))
 		default:
@@ -181,10 +179,40 @@ func (c *converter) assignedIn(s *section, name string, reader *directive.Direct
 				c.account.Say(line, convert.Lost, err.Error())
 				return nil, unable(fmt.Sprintf("this rule depends on the variable %s in line %d, which cannot be converted", name, line.At.Line))
 			}
-			set = append(set, some...)
+			reached, unknown := c.passes(s, ends)
+			if unknown != nil {
+				return nil, unable(fmt.Sprintf("because of the rule in line %d, some requests do not get the variable %s: set it before that rule", unknown.At.Line, name))
+			}
+			for _, a := range some {
+				set = append(set, assignment{join(and, a.when, reached), a.expression})
+			}
 		}
 	}
 	return set, nil
+}
+
+// maxPassed bounds the rules before a set-var that take requests away, since each of them can double the routes.
+const maxPassed = 4
+
+// passes returns the condition that none of some rules applies to a request. unknown is a rule for which routes cannot tell.
+func (c *converter) passes(s *section, lines []*directive.Directive) (all *formula, unknown *directive.Directive) {
+	defer func(responding, ofVariable bool, partly string) {
+		c.responding, c.ofVariable, c.partly = responding, ofVariable, partly
+	}(c.responding, c.ofVariable, c.partly)
+	c.responding, c.ofVariable = false, false
+	all = &formula{op: always}
+	for i, line := range lines {
+		if i == maxPassed {
+			return nil, line
+		}
+		done := c.reading(line)
+		_, when, err := c.plainCondition(s, line.Args())
+		if done(); err != nil || c.partly != "" || mentions(when, over, user, chance, down, fewer, certified, certifiedAs) || c.changedBefore(s, line, when.reads()) {
+			return nil, line
+		}
+		all = join(and, all, negate(c.asItCame(when)))
+	}
+	return all, nil
 }
 
 // answers reports whether HAProxy answers by itself if the rule of a line holds.
