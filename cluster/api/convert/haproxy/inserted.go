@@ -12,7 +12,7 @@ import (
 // A route tests the text that it puts into the field.
 
 // oneItem finds the texts that give one item of a list, whatever the request is like: they can have no comma.
-var oneItem = convert.Pattern(`^(?:[^$,"]|\$\{(?:(?:client|vip)\.(?:address|port)|scheme|method|host|header\.[\w-]+ \| item -?\d+)\})+$`)
+var oneItem = convert.Pattern(`^(?:[^$,"]|\$\{(?:(?:client|vip)\.(?:address|port)|scheme|method|host|header\.Host|header\.[\w-]+ \| item -?\d+)\})+$`)
 
 // withInserted returns a condition with tests of these texts in the place of such fields.
 func (b *builder) withInserted(f *formula) *formula {
