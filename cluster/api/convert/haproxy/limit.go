@@ -237,7 +237,7 @@ func (c *converter) trackedIn(table *section, key string, limit *rate) (*formula
 // requests are counted. It puts what a client is told by into the limit.
 func (c *converter) tracked(s *section, lines []*directive.Directive, limit *rate) (table *section, counted *formula, err error) {
 	if len(lines) == 0 {
-		return nil, nil, unable("another section tracks the clients, and counts other requests too: move this rule to that section")
+		return nil, nil, unable("no directive tracks clients for this counter in this section: move the rule to the section that has the track-sc")
 	}
 	words := tracking(lines[0])[1:]
 	limit.byRequest, limit.beforeHeader = !slices.ContainsFunc(lines, onConnection), slices.ContainsFunc(lines, beforeHeader)

@@ -87,6 +87,8 @@ func (c *converter) neverCounts(s *section, all []call, with comparison) bool {
 	number := cmp.Or(m[2], strings.Join(last.args[:min(1, len(last.args))], ""))
 	reason := ""
 	switch holds, err := with.decide("int", "0"); {
+	case m[1] == "sc" && (number == "" || strings.Trim(number, "0123456789") != ""): // HAProxy rejects the line.
+		return false
 	case m[1] == "sc" && !c.tracksNear(s, "track-sc"+number): // Without a value, no comparison holds.
 		reason = "no track-sc" + number + " tracks the clients"
 	case counters[m[3]]: // The method exceeds checks the table of such a rate.

@@ -67,6 +67,7 @@ func TestWhatIsCounted(t *testing.T) {
 		{name: "two limits at once", rules: table + track + limit + " { src_conn_cur gt 4 }", lost: "write a separate rule for each limit that refuses the clients that exceed it"},
 		{name: "a backend that holds clients", rules: table + track + "\nuse_backend slow" + exceeds + "\nbackend slow\ntimeout tarpit 9s\nhttp-request tarpit", has: "client_limit: {rate: 3, burst: 30, refusal_status: 500}"},
 		{name: "a table of another file", rules: track + " table other\nhttp-request deny if { sc0_conn_cnt gt 9 }", lost: "cannot match on sc0_conn_cnt"},
+		{name: "a counter without its number", rules: table + track + "\nhttp-request deny if { sc_http_req_rate(10s) gt 9 }", lost: "no directive tracks clients"},
 		{name: "a backend with servers", rules: table + track + "\nuse_backend a" + exceeds, lost: "this backend does something else"},
 		{name: "a converter looks into the table", rules: table + track + "\nhttp-request deny if { src,table_http_req_rate(web) gt 30 }", has: "burst: 30"},
 		{name: "all but those below the limit", rules: table + track + "\nhttp-request deny unless { sc_http_req_rate(0) le 30 }", has: "burst: 30"},
