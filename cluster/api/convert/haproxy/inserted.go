@@ -5,11 +5,12 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // This file is about conditions on a header field to which an earlier rule has given a value, such as the client's address.
-// A route tests the text that it puts into the field.
+// A route tests the text that it puts into the field. Likewise, a variable that copies the field gets that text.
 
 // oneItem finds the texts that give one item of a list, whatever the request is like: they can have no comma.
 var oneItem = convert.Pattern(`^(?:[^$,"]|\$\{(?:(?:client|vip)\.(?:address|port)|scheme|method|host|header\.Host|header\.[\w-]+ \| item -?\d+)\})+$`)
@@ -80,4 +81,35 @@ func (b *builder) beforeAdding(f *formula, changes []*rule) *formula {
 		return nil
 	}
 	return f.withAtoms(func(a *atom) { a.early = true })
+}
+
+var (
+	// ofEachRequest finds the samples that have a value without a comma for each request.
+	ofEachRequest = convert.Pattern(`^(?:uuid(?:\(4?\))?|unique-id|src)$`)
+	// wholeField finds a header field without a position or a converter. Its group is the name.
+	wholeField = convert.Pattern(`^(?:req\.)?f?hdr\(([\w-]+)\)$`)
+)
+
+// setBefore returns the values that a set-var copies from a header field where earlier rules of its section have set that,
+// as for the ID of a request that has come without one. It returns nil if no rule has, or if one changes the field otherwise.
+func (c *converter) setBefore(s *section, reader *directive.Directive, to assignment) (all []assignment) {
+	m := wholeField().FindStringSubmatch(to.expression)
+	if m == nil || c.changedWithin(s, nil, strings.ToLower(m[1])) {
+		return nil
+	}
+	for _, line := range s.lines()[:max(slices.Index(s.lines(), reader), 0)] {
+		if !slices.Contains(changedBy(line), strings.ToLower(m[1])) {
+			continue
+		}
+		sample := strings.TrimSuffix(strings.TrimPrefix(line.Arg(3), "%["), "]")
+		if line.Arg(1) != "set-header" || line.Arg(3) != "%["+sample+"]" || !ofEachRequest().MatchString(sample) || len(all) == maxPassed {
+			return nil
+		}
+		skipped, unknown := c.passes(s, []*directive.Directive{line})
+		if unknown != nil {
+			return nil
+		}
+		all = append(all, assignment{join(and, to.when, negate(skipped)), sample})
+	}
+	return all
 }

@@ -254,6 +254,8 @@ func (c *converter) assignment(s *section, line *directive.Directive) ([]assignm
 		if all, err = c.copied(s, a); err != nil {
 			return nil, err
 		}
+	} else if set := c.setBefore(s, line, a); set != nil {
+		all = append(all, set...)
 	} else if e, err := c.sample(s, a.expression); err == nil && !e.early {
 		read = append(read, partOf(e.on, e.name))
 	}
@@ -315,6 +317,9 @@ func (c *converter) testVariable(s *section, words []string) (*formula, error) {
 
 // testAssigned is test for the expression of a set-var, which has seen the request as it came.
 func (c *converter) testAssigned(s *section, words []string) (*formula, error) {
+	if ofEachRequest().MatchString(words[0]) && slices.Equal(words[1:], []string{"-m", "found"}) {
+		return &formula{op: always}, nil
+	}
 	defer func(responding, ofVariable bool) { c.responding, c.ofVariable = responding, ofVariable }(c.responding, c.ofVariable)
 	c.responding, c.ofVariable = false, true
 	holds, err := c.test(s, words)
