@@ -32,6 +32,7 @@ type changes struct {
 	titleCase bool
 	limits    []registry.RouteLimit
 	auth      *registry.Auth
+	login     *login   // It is nil if no rule has called a library of login.go.
 	claimed   []string // auth sets these header fields to claims. The names are in lower case.
 	users     string   // It names the users of auth, in the same form as an atom with the subject user.
 	compress  *registry.Compress
@@ -142,6 +143,7 @@ func (h *header) texts() []string {
 
 // apply puts the changes into a route. path is its new path, if it gets one.
 func (c *changes) apply(r *registry.Route, path string) {
+	c.endLogin(r.Pool != "")
 	r.Limits, r.Auth = c.limits, c.auth
 	c.askForCertificate(r)
 	if r.Pool != "" || r.Auth != nil || len(r.Limits) > 0 {

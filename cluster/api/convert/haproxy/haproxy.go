@@ -99,6 +99,8 @@ type converter struct {
 	mistakes map[*directive.Directive]*directive.Mistake
 	webroots map[string]webroot // The key is the name of the service.
 	noCORS   error              // It says why lua.cors cannot be converted. It is nil if it can.
+	logins   []*loginScript
+	resultOf *loginScript // The converter is reading a rule that may test the variables of this library.
 
 	lastTwin map[string]int // It has the port of the last twin of each bind, where the search for a free port goes on.
 
@@ -162,6 +164,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 		change()
 		c.forgetSearches()
 	}
+	c.findLogins()
 	c.findWebroots()
 	c.implyHTTP()
 	c.findLinks()
@@ -184,6 +187,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 	c.globalRates(draft.Listeners[first:])
 	c.keepSessions()
 	c.settleBans()
+	c.settleLogins()
 	c.settle()
 	c.account.SayMistakes(c.mistakes)
 	c.account.Report(draft, c.heads, c.unsaid)

@@ -35,7 +35,7 @@ func (c *converter) hideTokenKey(line *directive.Directive) {
 func (c *converter) hideTokenSources() {
 	byVariable := slices.ContainsFunc(slices.Collect(maps.Values(c.tokenKeys)), isVariable)
 	marks := []string{"jwt_verify("} // What follows one of these is hidden.
-	if len(c.tokenKeys) > 0 {
+	if len(c.tokenKeys) > 0 || slices.ContainsFunc(c.sections, namesOAuthSecret) {
 		marks = append(marks, "setenv")
 	}
 	if byVariable {

@@ -16,7 +16,7 @@ func (c *converter) markRefusals() {
 			refusing[s.name] = true
 		}
 	}
-	lines := map[convert.Position]bool{}
+	lines := c.loginLines()
 	for _, s := range c.sections {
 		for _, line := range s.named("use_backend") {
 			if refusing[line.Arg(1)] {

@@ -96,15 +96,15 @@ func (c *converter) read(file convert.Source) error {
 		}
 		comments, within = nil, 0
 		if !branches.taken() {
-			d.Secret = strings.Contains(line, "jwt_verify(")
+			d.Secret = strings.Contains(line, "jwt_verify(") || strings.Contains(line, oauthSecret)
 			c.draft.Report(at, d.String(), convert.NotNeeded, "this line is in an inactive branch of .if")
 			continue
 		}
 		if at, has := map[string]int{"bind": 1, "server": 2, "server-template": 3, "dispatch": 1}[words[0]]; has {
 			missing = append(missing, c.unset(d.Arg(at))...)
 		}
-		if why := unneeded[words[0]]; len(missing) > 0 && words[0] == "user" {
-			c.unknowns[d] = notSet(missing...) // It is a loss only if a rule asks for this user.
+		if why := unneeded[words[0]]; len(missing) > 0 && (words[0] == "user" || strings.HasSuffix(words[0], "setenv")) {
+			c.unknowns[d] = notSet(missing...) // It is a loss only if a rule asks for this user, or a script for the environment.
 		} else if len(missing) > 0 && why != process && why != logs && why != statistics {
 			c.unknowns[d] = notSet(missing...)
 			c.account.Say(d, convert.Lost, c.unknowns[d].Error())
