@@ -92,6 +92,10 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 			later = append(later, rules...)
 			continue
 		}
+		if rules, made := c.loginRules(s, l, line); made {
+			later = append(later, rules...)
+			continue
+		}
 		if r := c.rejection(s, line); r != nil && l != nil {
 			rejected = append(rejected, r)
 		}

@@ -292,6 +292,9 @@ func (c *converter) copied(s *section, to assignment) ([]assignment, error) {
 
 // testVariable reads a condition whose first word begins with the sample var.
 func (c *converter) testVariable(s *section, words []string) (*formula, error) {
+	if f, err := c.testResult(words); f != nil || err != nil {
+		return f, err
+	}
 	first := calls(words[0])[0]
 	if c.at == nil {
 		return nil, unable("variables are converted only in HTTP request and response rules")
