@@ -35,6 +35,7 @@ func (c *converter) readLua(line *directive.Directive, code []byte, err error) {
 		return slices.ContainsFunc(s.own, func(d *directive.Directive) bool { return callsLua().MatchString(textOf(d)) })
 	})
 	switch {
+	case c.readLoginScript(line, code, err):
 	case err != nil && !called:
 		c.account.Say(line, convert.Lost, fmt.Sprintf("no rule calls this script, and the import cannot check whether it also runs on its own: %v", err))
 	case err != nil && filepath.Base(line.Arg(1)) == "cors.lua":
