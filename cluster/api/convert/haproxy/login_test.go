@@ -128,7 +128,7 @@ func TestAuthRequestBecomesForwardAuth(t *testing.T) {
 		{way: way{name: "an ACL", rules: "acl ok var(txn.auth_response_successful) -m bool\n" + ask + "http-request deny unless ok || !private", goes: some}},
 		{way: way{name: "an exception", rules: ask + "http-request deny if !private" + failed, goes: map[string]string{"h/private": "rest", "h/": checked}}},
 		{way: way{name: "the script refuses by itself", rules: intercept + "GET * - * if private", goes: some}},
-		{way: way{name: "a second value of a field", rules: intercept + "GET * - * if { hdr(x-area) private }", goes: map[string]string{"h/ X-Area: a, private": checked}}},
+		{way: way{name: "a second value of a field", rules: "http-request set-header X-A 1 if { hdr(x-area) a }\n" + intercept + "GET * - * if { hdr(x-area) private }", goes: map[string]string{"h/ X-Area: a, private": checked}}},
 		{way: way{name: "a login page", rules: ask + "http-request redirect location https://login.example/?to=%[path] if" + failed, has: `sign_in: "https://login.example/?to=${path}"`}},
 		{way: way{name: "a field of the answer", rules: ask + deny + user, has: `X-User: "${auth.x-auth-user}"`}},
 		{way: way{name: "a field if the answer has it", rules: ask + deny + user + " if { var(req.auth_response_header.x_auth_user) -m found }", has: `X-User: "${auth.x-auth-user}"`}},
