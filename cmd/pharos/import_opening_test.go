@@ -129,6 +129,32 @@ frontend guarded
  tcp-request inspect-delay 20s
  tcp-request content reject if { path_beg /admin }
  default_backend site
+frontend decoy
+ bind :1019
+ acl socks req.payload(0,1) -m bin 05
+ acl known req.ssl_sni -i a.safe.example
+ tcp-request inspect-delay 20s
+ tcp-request content accept if { req.ssl_hello_type 1 } || socks
+ use_backend secure if { req.ssl_hello_type 1 } !known
+ use_backend safe if known
+ use_backend two if !socks
+ default_backend one
+backend safe
+ server s SAFE
+frontend unless
+ bind :1020 ssl crt /etc/haproxy/certs/orchard.example.pem
+ tcp-request inspect-delay 20s
+ tcp-request content accept if HTTP
+ use_backend one if !HTTP
+ use_backend greeter if { path /a }
+ default_backend two
+frontend bytes
+ bind :1021
+ tcp-request inspect-delay 20s
+ tcp-request content reject if { req.payload(0,5) -m str SSH-1 }
+ tcp-request content reject unless { req.payload(0,3) -m str SSH RDP }
+ use_backend one if { req.payload(0,3) -m str SSH }
+ default_backend two
 frontend silent
  bind :1008
  tcp-request inspect-delay 50ms
@@ -304,6 +330,18 @@ func TestFirstBytesChooseAsInHAProxy(t *testing.T) {
 		{port: 1017, says: "\n", want: "one"},
 		{port: 1018, says: get("/admin/a")},
 		{port: 1018, says: get("/a"), want: "site"},
+		{port: 1019, name: "a.safe.example", says: "\n", want: "safe"},
+		{port: 1019, name: "a.example", says: "\n", want: "secure"},
+		{port: 1019, says: "\x05\x01\n", want: "one"},
+		{port: 1019, says: get("/"), want: "two"},
+		{port: 1020, name: "a.example", says: "SSH-2.0-OpenSSH_9.2\r\n", want: "one"},
+		{port: 1020, name: "a.example", says: get("/a"), want: "greeter"},
+		{port: 1020, name: "a.example", says: get("/b"), want: "two"},
+		{port: 1021, says: "SSH-2.0-a\n", want: "one"},
+		{port: 1021, says: "SSH-1.5-a\n"},
+		{port: 1021, says: "RDP 1\n", want: "two"},
+		{port: 1021, says: get("/")},
+		{port: 1021, says: "SS", ends: true},
 		{port: 1008, want: "greeter"},
 	} {
 		for address, header := range map[string]string{

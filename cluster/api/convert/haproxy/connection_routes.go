@@ -98,6 +98,9 @@ func (c *converter) addPools(s *section, l *convert.Listener, b bind, origins []
 
 // condition reads the condition of a line. It returns nil if that asks for more than a connection route knows.
 func (o *connectionRules) condition(c *converter, s *section, b bind, line *directive.Directive) *formula {
+	if c.asksForBytes(s, line) { // The method condition would report its ACLs as lost, although first_bytes may express them.
+		return nil
+	}
 	_, when, err := c.condition(s, line.Args())
 	if err != nil || c.partly != "" {
 		return nil
@@ -122,7 +125,7 @@ func (o *connectionRules) readGuards(c *converter, s *section, b bind) bool {
 	}
 	left := &formula{op: always} // No rule has accepted these clients.
 	for _, line := range s.named("tcp-request") {
-		if line.Arg(1) != "content" || !slices.Contains([]string{"accept", "reject", "silent-drop"}, line.Arg(2)) {
+		if !isVerdict(line) {
 			continue
 		}
 		when := o.condition(c, s, b, line)
@@ -175,6 +178,11 @@ func (c *converter) isPlainTarget(to *section, b bind) bool {
 		return false
 	}
 	return !to.http() && c.spares[to] == nil && !refusesContent(to)
+}
+
+// isVerdict reports whether a line accepts or refuses a connection after it may have sent bytes.
+func isVerdict(line *directive.Directive) bool {
+	return begins(line, "tcp-request", "content") && slices.Contains([]string{"accept", "reject", "silent-drop"}, line.Arg(2))
 }
 
 func refusesContent(s *section) bool {

@@ -46,7 +46,7 @@ type converter struct {
 	decoded      map[text]bool                                // It has the regexes for paths, and says whether url_dec or the import has decoded anything for them.
 	responding   bool                                         // The converter is reading the condition of a response rule.
 	monitoring   bool                                         // The converter is reading the condition of a monitor fail.
-	exact        bool                                         // The method opening is reading the condition.
+	exact        bool                                         // The method exactCondition is reading the condition.
 	ofVariable   bool                                         // The converter is reading a condition on the expression of a set-var.
 	tracking     bool                                         // The converter is reading the condition of a track-sc.
 	rules        map[*section][]*rule

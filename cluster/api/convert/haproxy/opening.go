@@ -28,13 +28,28 @@ const (
 
 // opening reads a condition as condition does, but keeps the very bytes and protocols that it asks for.
 func (c *converter) opening(s *section, words []string) ([]string, *formula, error) {
-	c.exact = true
-	defer func() { c.exact = false }()
-	rest, when, err := c.condition(s, words)
+	rest, when, err := c.exactCondition(s, words)
 	if err == nil {
 		when, _ = when.with(talks, yes) // A client that matches any first bytes has sent something.
 	}
 	return rest, when, err
+}
+
+// exactCondition is like opening, but also keeps the question whether a client has sent anything.
+func (c *converter) exactCondition(s *section, words []string) ([]string, *formula, error) {
+	c.exact = true
+	defer func() { c.exact = false }()
+	return c.condition(s, words)
+}
+
+// asksForBytes reports whether a line asks for more of the first bytes than whether they are TLS.
+func (c *converter) asksForBytes(s *section, line *directive.Directive) bool {
+	_, when, err := c.opening(s, line.Args())
+	if err != nil {
+		return false
+	}
+	_, atoms := when.with(leading, yes)
+	return mentions(when, offered, agreed) || slices.ContainsFunc(atoms, func(a *atom) bool { return !strings.HasPrefix(a.name, "0 16") })
 }
 
 // exactly reads a test of bytes, of protocols or of the values of a header field. It returns nil for other tests.
@@ -123,10 +138,13 @@ func (c *converter) onlyWaits(s *section, line *directive.Directive) bool {
 func (c *converter) delay(s *section) time.Duration {
 	line := s.last("tcp-request", "inspect-delay")
 	if line == nil || !slices.ContainsFunc(s.lines(), func(d *directive.Directive) bool {
-		if !begins(d, "tcp-request", "content", "accept") || len(d.Words) == 3 {
+		if !isVerdict(d) || len(d.Words) == 3 {
 			return false
 		}
 		_, when, err := c.opening(s, d.From(2))
+		if d.Arg(2) != "accept" {
+			return err == nil && mentions(when, leading)
+		}
 		return err == nil && (when.op == always || mentions(when, leading, offered, hello, asks, others, path, headed))
 	}) {
 		return 0
@@ -246,144 +264,6 @@ func exactNames(when *formula) []string {
 		return nil
 	}
 	return names
-}
-
-// shortWait is the time for a request that follows its connection at once. Clients that wait for the server hardly notice it.
-const shortWait = 100 * time.Millisecond
-
-// byFirstBytes converts the choice of a frontend whose conditions are all on the first bytes, where others of
-// a listener cannot tell its clients apart. It reports whether it has.
-func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind) bool {
-	wait := c.delay(s)
-	var protocols []string
-	if l.TLS != nil {
-		protocols = l.TLS.ALPN
-	}
-	type choice struct {
-		line  *directive.Directive
-		to    *section
-		signs []registry.FirstBytesRule
-		names []string
-		races bool // It asks for the request, and no rule waits for that.
-	}
-	var choices []choice
-	served := convert.ServerNames{}
-	var secured *section // the backend of clients of TLS, if it is another frontend
-	needed, count, likeTLS := b.tls, 0, false
-	unspoken := false // there may be no rule left, where the listener agrees on none of the protocols
-	for _, line := range s.named("use_backend") {
-		words, when, err := c.opening(s, line.Args())
-		if err != nil || len(words) == 0 || c.backend(words[0]) == nil {
-			return false
-		}
-		races := wait == 0 && mentions(when, path, headed) && when.onlyAbout(path, headed, asks)
-		if rest, _ := when.with(agreed, no); wait == 0 && !races && (rest.op != never || mentions(when, leading, headed, path, hello, asks, others, sni)) {
-			return false // only the protocol is known without waiting
-		}
-		to := c.onward(c.backend(words[0]))
-		// Server names come before all bytes in a listener, so no rule before them may take a client of TLS.
-		if names := exactNames(when); names != nil && !b.tls && !b.handed && !likeTLS && secured == nil {
-			names = slices.DeleteFunc(names, served.Covers)
-			served.Add(names)
-			choices = append(choices, choice{line: line, to: to, names: names})
-			continue
-		}
-		signs, ok := signsOf(when, protocols)
-		_, linked := c.linkOf(to, b)
-		switch isHello := when.op == is && when.atom.on == hello && when.atom.name == ""; {
-		case isHello && linked && !b.tls && secured == nil:
-			secured = to
-		case isHello && !linked:
-			signs = []registry.FirstBytesRule{{Hex: []string{"1603"}}} // RFC 8446 section 5.1
-		case !ok || linked:
-			return false
-		}
-		for _, r := range signs {
-			count++
-			for _, digits := range r.Hex {
-				_, err := spoken([]string{digits}, true)
-				needed = needed || err != nil || r.Offset > 0
-				likeTLS = likeTLS || r.Offset > 0 || strings.HasPrefix(digits, "16")
-			}
-		}
-		// others would have a listener read the requests for a backend that gets bytes.
-		needed = needed || mentions(when, path, headed, agreed) || mentions(when, asks) && !to.http()
-		unspoken = unspoken || mentions(when, agreed)
-		choices = append(choices, choice{line: line, to: to, signs: signs, races: races})
-	}
-	var rest *section
-	last := s.last("default_backend")
-	if last != nil {
-		if rest = c.onward(c.backend(last.Arg(1))); rest == nil {
-			return false
-		}
-	} else if s.kind == "listen" && c.hasServers(s) {
-		rest = s
-	}
-	if _, linked := c.linkOf(rest, b); linked { // The linked frontend accepts only TLS.
-		if b.tls || secured != nil && secured != rest {
-			return false
-		}
-		secured, rest = rest, nil
-	}
-	// If TLS and SSH have their own rules, the default backend is for a third protocol. The key "others" of a listener
-	// would send that protocol to the SSH server. A record of the TLS handshake begins with the byte 16 (hexadecimal).
-	needed = needed || rest != nil && !rest.http() && (likeTLS || len(served) > 0) && slices.ContainsFunc(choices, func(one choice) bool {
-		return one.to != rest && slices.ContainsFunc(one.signs, func(r registry.FirstBytesRule) bool { return len(r.Hex) > 0 && !strings.HasPrefix(r.Hex[0], "16") })
-	})
-	if !needed || count == 0 && (!unspoken || rest == nil) || count > allowed.FirstBytesRules || secured != nil && (likeTLS || b.handed) {
-		return false
-	}
-	if count > 0 {
-		l.FirstBytes = &registry.FirstBytes{}
-	}
-	if count > 0 && wait > 0 {
-		l.FirstBytes.Wait = allowed.FirstBytesWait.Clamp(wait)
-		c.account.Say(s.last("tcp-request", "inspect-delay"), convert.Converted, "")
-	}
-	idle := time.Duration(0)
-	lead := func(to *section) string {
-		c.streamTimeouts(s, l, to)
-		idle = max(idle, l.Timeouts.Idle)
-		return c.pool(to, false, b.port).Name
-	}
-	h := &handing{converter: c, from: s, l: l, bind: b, made: map[*section]string{}}
-	for _, one := range choices {
-		note := ""
-		if one.to.http() && len(one.signs) > 0 {
-			note = "the first request chooses the pool for the connection, as in HAProxy, and its server gets all requests unchanged"
-		}
-		if one.races {
-			l.FirstBytes.Wait = shortWait
-			note = fmt.Sprintf("no rule waits for the request, so in HAProxy this matches only if the request happens to have arrived: the listener waits up to %v, and the first request chooses the pool for the connection", shortWait)
-		}
-		c.account.Say(one.line, convert.Converted, note)
-		if len(one.names) > 0 {
-			if name := h.listener(one.to); name != "" {
-				c.account.Keep(one.line, &l.Comments, fmt.Sprintf("others.server_names[%d]", len(h.others.ServerNames)))
-				h.others.ServerNames = append(h.others.ServerNames, registry.OtherName{Names: one.names, Listener: name})
-			}
-		}
-		for _, r := range one.signs {
-			r.Pool = lead(one.to)
-			c.account.Keep(one.line, &l.Comments, fmt.Sprintf("first_bytes.rules[%d]", len(l.FirstBytes.Rules)))
-			l.FirstBytes.Rules = append(l.FirstBytes.Rules, r)
-		}
-	}
-	if rest != nil {
-		l.Pool = lead(rest)
-	}
-	l.Timeouts.Idle = idle // a listener has one, and the longest cuts no connection too early
-	if secured != nil {
-		h.others.TLS = h.listener(secured)
-	}
-	if h.others.TLS != "" || len(h.others.ServerNames) > 0 {
-		l.Others = &h.others
-	}
-	if last != nil {
-		c.account.Say(last, convert.Converted, "")
-	}
-	return true
 }
 
 // byProtocol converts a use_backend that asks for protocols in the ClientHello, and reports whether the line

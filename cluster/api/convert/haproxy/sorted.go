@@ -160,7 +160,7 @@ func (o *sorting) readGuards(c *converter, s *section) (guarded, ok bool) {
 	}
 	ok = true
 	for _, line := range s.lines() {
-		if action := line.Arg(2); begins(line, "tcp-request", "content") && (action == "accept" || action == "reject" || action == "silent-drop") {
+		if action := line.Arg(2); isVerdict(line) {
 			_, when, err := c.opening(s, line.Args())
 			if err != nil {
 				return false, false

@@ -23,16 +23,23 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	if given == nil && c.routeConnections(s, l, b) {
 		return
 	}
+	sorted := given != nil
+	var first *firstBytes
+	if !sorted {
+		if first = c.planFirstBytes(s, l, b); first != nil {
+			guards = first.guards
+		}
+	}
 	e := c.sources(s, l, b, guards...)
 	c.onlyProxies(l, b, e.byNetwork())
-	sorted := given != nil
 	if !sorted {
 		for _, line := range s.lines() {
 			if line.Words[0] == "use_backend" {
 				given = append(given, c.byMap(s, line, b)...)
 			}
 		}
-		if c.checkChosen(s, given); c.byFirstBytes(s, l, b) {
+		if c.checkChosen(s, given); first != nil {
+			c.byFirstBytes(s, l, b, first)
 			c.restrictEach(e, l, b, true)
 			return
 		}
