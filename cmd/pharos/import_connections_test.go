@@ -47,11 +47,20 @@ func TestConnectionRoutesDoTheSame(t *testing.T) {
 		wait + "\ntcp-request content reject\nuse_backend a unless { req.ssl_sni www.example }" + office + "\ndefault_backend b",
 		"\ntcp-request content reject if { req.ssl_sni api.example } !" + office + wait + "\ndefault_backend b",
 		"\ntcp-request content accept if" + office + " { req.ssl_sni -m beg api }\ntcp-request content accept if { req.ssl_sni www.example }\ntcp-request content reject\ndefault_backend b",
+		wait + "\nuse_backend a if { req.ssl_sni -m beg api }\nuse_backend b if { req.ssl_ver 2:3.4 }\ndefault_backend a",
+		wait + "\nuse_backend a if { req.ssl_hello_type 1 }\nuse_backend b if" + office,
+		wait + "\nuse_backend a if { req.ssl_hello_type 1 }" + office + "\ndefault_backend b",
+		wait + "\nuse_backend a if !{ req.ssl_hello_type 1 }" + office + "\ndefault_backend b",
+		wait + "\nuse_backend staff if { req.ssl_sni api.example }\ndefault_backend b",
+		wait + "\nuse_backend b if { req.ssl_sni api.example }\ndefault_backend staff",
+		wait + "\nuse_backend a if { req.ssl_sni -m beg api }\ndefault_backend nobody",
+		ends + "\nuse_backend staff if { ssl_fc_sni api.example }\ndefault_backend b",
 		ends + "\nuse_backend a if { ssl_fc_sni -m beg api }" + office + "\ndefault_backend b",
 		ends + "\nuse_backend a if { ssl_fc_sni -m found }" + office + "\ndefault_backend b",
 	}
 	var text strings.Builder
 	text.WriteString("defaults\ntimeout connect 5s\ntimeout client 30s\ntimeout server 30s\nbackend a\nserver s 192.0.2.21:443\nbackend b\nserver s 192.0.2.22:443\n")
+	text.WriteString("backend nobody\ntcp-request content reject\nbackend staff\ntcp-request content accept if { src 10.1.0.0/16 }\ntcp-request content reject\nserver s 192.0.2.23:443\n")
 	for i, rules := range frontends {
 		fmt.Fprintf(&text, "frontend f%d\ntcp-request inspect-delay 30s\nbind *:%[1]d accept-proxy%s\n", firstPort+i, rules)
 	}

@@ -34,32 +34,46 @@ func (c *converter) routeConnections(s *section, l *convert.Listener, b bind) bo
 	if b.tls {
 		all.name = host
 	}
-	if readsHTTP(s) || !all.readGuards(c, s, b) || !all.readChoices(c, s, b) || !all.needed && !all.needsHealth() {
+	if readsHTTP(s) || !all.readGuards(c, s, b, &formula{op: always}) || !all.readChoices(c, s, b) || !all.needed && !all.needsHealth() {
 		return false
 	}
 	rules := reachable(all.rules, hello, yes)
 	plain := reachable(reachable(all.rules, hello, no), sni, no)
 	servesPlain := slices.ContainsFunc(plain, func(r dividing) bool { return r.to != nil })
 	same := func(x, y dividing) bool { return x.to == y.to && reflect.DeepEqual(x.when, y.when) }
-	if servesPlain && !slices.EqualFunc(plain, reachable(rules, sni, no), same) {
-		return false // Routes cannot tell a client without TLS from one without a name.
+	// Routes cannot tell a client without TLS from one without a name, so each kind may need its own listener.
+	split := servesPlain && !slices.EqualFunc(plain, reachable(rules, sni, no), same)
+	own, ok := c.routingOf(rules)
+	var secured routing
+	if split && ok {
+		secured = own
+		own, ok = c.routingOf(plain)
 	}
-	routes, origins, ok := c.connectionRoutesOf(rules[:len(rules)-1])
-	if !ok {
+	if !ok || split && b.handed {
 		return false
 	}
 	c.onlyProxies(l, b, c.sources(s, l, b, all.guards...).byNetwork())
 	c.checkChosen(s, all.rules, all.choosing...)
 	all.report(c, s)
-	if byName := slices.ContainsFunc(rules, func(r dividing) bool { return mentions(r.when, sni) }); !b.tls && (byName || !servesPlain) {
+	switch byName := slices.ContainsFunc(rules, func(r dividing) bool { return mentions(r.when, sni) }); {
+	case split:
+		other := c.twin(s, l, b, "tls")
+		other.Protocol, l.Others = registry.ProtocolTLS, &registry.Others{TLS: other.Name}
+		all.addRoutes(c, s, other, b, secured)
+	case !b.tls && (byName || !servesPlain):
 		if l.Protocol = registry.ProtocolTLS; servesPlain {
 			l.WithoutTLS = registry.WithoutTLSServe
 		}
 	}
-	l.ConnectionRoutes = routes
-	all.watch(c, routes, b)
-	c.addPools(s, l, b, origins, rules[len(rules)-1].to)
+	all.addRoutes(c, s, l, b, own)
 	return true
+}
+
+// routing has the connection routes of one listener, still without their pools.
+type routing struct {
+	routes  []registry.ConnectionRoute
+	origins []dividing // It has the rule of each route.
+	rest    *section   // It gets the clients that no route takes, and may be nil.
 }
 
 // report says that the lines are converted.
@@ -79,18 +93,19 @@ func (o *connectionRules) report(c *converter, s *section) {
 	}
 }
 
-// addPools gives each connection route the pool of its rule, and the listener the pool of the default backend.
-// That backend is the argument rest, which may be nil.
-func (c *converter) addPools(s *section, l *convert.Listener, b bind, origins []dividing, rest *section) {
-	backends := []*section{rest}
-	for i, r := range origins {
+// addRoutes gives a listener its routes with the pools of their rules, and the pool of the default backend.
+func (o *connectionRules) addRoutes(c *converter, s *section, l *convert.Listener, b bind, all routing) {
+	l.ConnectionRoutes = all.routes
+	o.watch(c, all.routes, b)
+	backends := []*section{all.rest}
+	for i, r := range all.origins {
 		if l.ConnectionRoutes[i].Close = r.to == nil; r.to != nil {
 			l.ConnectionRoutes[i].Pool, backends = c.pool(r.to, false, b.port).Name, append(backends, r.to)
 		}
 		c.account.Keep(r.line, &l.Comments, fmt.Sprintf("connection_routes[%d]", i))
 	}
-	if rest != nil || l.WithoutTLS != "" || len(origins) == 0 {
-		l.Pool = c.pool(cmp.Or(rest, s.closed()), false, b.port).Name
+	if all.rest != nil || l.WithoutTLS != "" || len(all.origins) == 0 {
+		l.Pool = c.pool(cmp.Or(all.rest, s.closed()), false, b.port).Name
 	}
 	c.streamTimeouts(s, l, backends...)
 	c.refuseDoubleTLS(s, []*convert.Listener{l}, b.port)
@@ -117,13 +132,13 @@ func (o *connectionRules) condition(c *converter, s *section, b bind, line *dire
 	return when
 }
 
-// readGuards reads the rules of tcp-request content, if one of them refuses clients. It reports whether
-// connection routes can express them.
-func (o *connectionRules) readGuards(c *converter, s *section, b bind) bool {
+// readGuards reads the rules of tcp-request content of a frontend or a backend, if one of them refuses clients. among holds
+// for the clients that get there. It reports whether connection routes can express the rules.
+func (o *connectionRules) readGuards(c *converter, s *section, b bind, among *formula) bool {
 	if !refusesContent(s) {
 		return true
 	}
-	left := &formula{op: always} // No rule has accepted these clients.
+	left := among // No rule has accepted these clients.
 	for _, line := range s.named("tcp-request") {
 		if !isVerdict(line) {
 			continue
@@ -158,6 +173,13 @@ func (o *connectionRules) readChoices(c *converter, s *section, b bind) bool {
 			_, reason := serverNames(ofTLS, b.tls)
 			o.needed = o.needed || reason != ""
 		}
+		plain, _ := speaks(when, others).with(sni, no)
+		o.needed = o.needed || mentions(plain, client)
+		if to != s && c.hasServers(to) && refusesContent(to) {
+			if o.needed = o.needed || to != c.onlyBackend(s); !o.readGuards(c, to, b, when) {
+				return false
+			}
+		}
 		o.readServerChoices(c, to, when)
 		o.rules = append(o.rules, dividing{line, when, to})
 	}
@@ -170,14 +192,14 @@ func (o *connectionRules) readChoices(c *converter, s *section, b bind) bool {
 	return true
 }
 
-// isPlainTarget reports whether a pool does all that a backend does with connections.
+// isPlainTarget reports whether a pool does all that a backend does with the connections that it accepts.
 func (c *converter) isPlainTarget(to *section, b bind) bool {
 	_, linked := c.linkOf(to, b)
 	// Without a PROXY header, a hop may be impossible where listeners.others would work.
 	if linked && !slices.ContainsFunc(to.own, func(d *directive.Directive) bool { return strings.Contains(textOf(d), " send-proxy") }) {
 		return false
 	}
-	return !to.http() && c.spares[to] == nil && !refusesContent(to)
+	return !to.http() && c.spares[to] == nil
 }
 
 // isVerdict reports whether a line accepts or refuses a connection after it may have sent bytes.
@@ -202,25 +224,26 @@ func reachable(rules []dividing, on subject, value truth) (out []dividing) {
 	return out
 }
 
-// connectionRoutesOf returns the conditions of some rules as routes, and the rule of each route.
-func (c *converter) connectionRoutesOf(rules []dividing) (routes []registry.ConnectionRoute, origins []dividing, ok bool) {
-	for _, r := range rules {
+// routingOf makes routes of some rules, of which the last one always holds.
+func (c *converter) routingOf(rules []dividing) (all routing, ok bool) {
+	all.rest = rules[len(rules)-1].to
+	for _, r := range rules[:len(rules)-1] {
 		alternatives := conjunctions(r.when, true)
-		if alternatives == nil || len(routes)+len(alternatives) > allowed.ConnectionRoutes {
-			return nil, nil, false
+		if alternatives == nil || len(all.routes)+len(alternatives) > allowed.ConnectionRoutes {
+			return all, false
 		}
 		c.draft.Spend(r.line.At, len(alternatives)*r.when.weight())
 		for _, one := range alternatives {
 			route, ok := connectionRouteOf(one)
 			if !ok {
-				return nil, nil, false
+				return all, false
 			}
 			for _, part := range withShortSources(route) {
-				routes, origins = append(routes, part), append(origins, r)
+				all.routes, all.origins = append(all.routes, part), append(all.origins, r)
 			}
 		}
 	}
-	return routes, origins, len(routes) <= allowed.ConnectionRoutes
+	return all, len(all.routes) <= allowed.ConnectionRoutes
 }
 
 // withShortSources splits a route whose list of networks is too long, as that of a country is.

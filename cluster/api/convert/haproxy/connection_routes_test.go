@@ -25,7 +25,6 @@ func TestConnectionRoutesThatWouldDoHarmAreNotMade(t *testing.T) {
 	const begin = "backend a\nserver s 192.0.2.1:1\nfrontend f\nbind :443\ntcp-request inspect-delay 5s\ndefault_backend a\n"
 	for name, rules := range map[string]string{
 		"the backend refuses some of the clients": "use_backend c if { src 10.0.0.0/8 }\nbackend c\ntcp-request content reject if { src 10.1.0.0/16 }\nserver s 192.0.2.2:1",
-		"a route cannot ask for TLS":              "use_backend c if { src 10.0.0.0/8 } { req.ssl_hello_type 1 }\nbackend c\nserver s 192.0.2.2:1",
 		"a route has only one regex":              "use_backend c if { req.ssl_sni -m beg a } { req.ssl_sni -m end z }\nbackend c\nserver s 192.0.2.2:1",
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -35,4 +34,12 @@ func TestConnectionRoutesThatWouldDoHarmAreNotMade(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Each of these rules was once dropped without a loss in the report.
+func TestRulesOfFrontendsThatGetNoConnectionRoutes(t *testing.T) {
+	const begin = "backend a\nserver s 192.0.2.1:1\nbackend c\ntcp-request content reject if { src 10.1.0.0/16 }\nserver s 192.0.2.2:1\n" +
+		"backend web\nmode http\nserver s 192.0.2.3:1\nfrontend g\nbind :444\ndefault_backend c\nfrontend f\nbind :443\nuse_backend web if HTTP\n"
+	checkConversion(t, begin+"use_backend c if { req.ssl_sni a.example }", "", "a pool cannot refuse clients")
+	checkConversion(t, begin+"use_backend a if { req.ssl_hello_type 1 }\nuse_backend a if { src 10.0.0.0/8 }", "", "only by protocol")
 }

@@ -205,6 +205,7 @@ func (c *converter) settle() {
 	}
 	for _, s := range c.sections {
 		c.noteDifferences(s)
+		c.excuseRefusals(s)
 		outcome, note := outcomeOfSection(s)
 		switch {
 		case c.said(s.head):

@@ -53,8 +53,10 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 	}
 	if !http {
 		c.alwaysPersists(s)
-		if !c.hasServers(s) && rejectsRest(s) {
-			c.account.Say(s.last("tcp-request", "content", "reject"), convert.Converted, "rejected clients go to a pool without servers, which closes each connection")
+		for _, line := range s.named("tcp-request") {
+			if !c.hasServers(s) && isVerdict(line) && line.Arg(2) != "accept" && len(line.Words) == 3 {
+				c.account.Say(line, convert.Converted, "rejected clients go to a pool without servers, which closes each connection")
+			}
 		}
 	}
 	defaults, checked := c.usualSettings(), false

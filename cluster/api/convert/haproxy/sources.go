@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -24,10 +25,8 @@ func (c *converter) sources(s *section, l *convert.Listener, b bind, done ...*di
 	}
 	c.expectProxy(s, l)
 	c.admissions(s, l, b, e, done)
-	if line := s.last("default_backend"); line != nil && !l.Protocol.HTTP() && s.last("use_backend") == nil {
-		if to := c.backend(line.Arg(1)); to != nil && to.kind == "backend" && !to.http() && to.last("tcp-request", "content") != nil {
-			c.admissions(to, l, b, e, nil) // All clients get there.
-		}
+	if to := c.onlyBackend(s); to != nil && !l.Protocol.HTTP() && to.last("tcp-request", "content") != nil {
+		c.admissions(to, l, b, e, done)
 	}
 	if b.tls { // Each listener that gets clients from this one gets all kinds of them.
 		c.restrict(e, l, e.openers...)
@@ -35,6 +34,36 @@ func (c *converter) sources(s *section, l *convert.Listener, b bind, done ...*di
 		c.restrict(e, l, e.openers[0])
 	}
 	return e
+}
+
+// onlyBackend returns the backend for bytes that gets all clients of a frontend, or nil. Its rules can be those of the listener.
+func (c *converter) onlyBackend(s *section) *section {
+	if line := s.last("default_backend"); line != nil && s.last("use_backend") == nil {
+		if to := c.backend(line.Arg(1)); to != nil && to.kind == "backend" && !to.http() {
+			return to
+		}
+	}
+	return nil
+}
+
+// checkRefusing reports the rules by which the backends of a listener without connection routes refuse clients. Another
+// frontend may have converted the same lines for its own clients.
+func (c *converter) checkRefusing(s *section, given []dividing) {
+	if last := s.last("default_backend"); last != nil {
+		given = append(slices.Clip(given), dividing{line: last})
+	}
+	for _, r := range given {
+		to := cmp.Or(r.to, c.backend(r.line.Arg(1)))
+		if to == nil || to == s || to == c.onlyBackend(s) || to.http() || !c.hasServers(to) {
+			continue
+		}
+		for _, line := range to.named("tcp-request") {
+			if isVerdict(line) && line.Arg(2) != "accept" {
+				c.account.Say(line, convert.Lost, "a pool cannot refuse clients, and this rule is not converted together with those of the frontend "+s.name+
+					": use deny on the listener, or connection_routes with close")
+			}
+		}
+	}
 }
 
 // expectProxy makes accept_proxy of a rule that has clients of some networks send a PROXY header. No other rule for
@@ -175,12 +204,6 @@ func (c *converter) admissions(s *section, l *convert.Listener, b bind, e *entra
 		c.account.Say(line, convert.Converted, "")
 		c.account.Keep(line, &l.Comments, "deny")
 	}
-}
-
-// rejectsRest reports whether a section refuses all clients whose first bytes no rule has accepted.
-func rejectsRest(s *section) bool {
-	line := s.last("tcp-request", "content", "reject")
-	return line != nil && len(line.Words) == 3
 }
 
 // admission is a rule that accepts or rejects clients by their networks.

@@ -18,6 +18,8 @@ import (
 // noProtocol is why other conditions on the bytes of a client have no counterpart.
 const noProtocol = unable("conditions on the first bytes are converted only for a tcp listener, if tcp-request waits for the bytes and all rules match literal bytes: use first_bytes, or give these clients their own port")
 
+const onlyByProtocol = "the listener's others setting distinguishes clients only by protocol: use first_bytes or routes"
+
 // takesEachHello finds the conditions on req.ssl_ver that hold for all versions of TLS, from 3.1 to 3.3. TLS 1.3 names no
 // higher one there (RFC 8446 section 5.1).
 var takesEachHello = convert.Pattern(`^(gt [0-2](\.0)?|ge ([0-3](\.0)?|3\.1)|([0-3](\.0)?|3\.1):(3\.[3-9]|[4-9](\.\d)?)?)$`)
@@ -110,8 +112,12 @@ func (c *converter) divide(s *section, l *convert.Listener, b bind, rules []divi
 	}
 	find := func(protocol subject) (*section, *directive.Directive) {
 		for _, r := range rules {
-			if when, _ := speaks(r.when, protocol).with(sni, no); when.op == always {
+			when, _ := speaks(r.when, protocol).with(sni, no)
+			if when.op == always {
 				return r.to, r.line
+			}
+			if when.op != never && !c.said(r.line) { // The method stream has stopped at a rule that takes all clients of TLS.
+				c.account.Say(r.line, convert.Lost, onlyByProtocol)
 			}
 		}
 		return rest, nil

@@ -38,11 +38,12 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 				given = append(given, c.byMap(s, line, b)...)
 			}
 		}
-		if c.checkChosen(s, given); first != nil {
-			c.byFirstBytes(s, l, b, first)
-			c.restrictEach(e, l, b, true)
-			return
-		}
+		c.checkChosen(s, given)
+	}
+	if c.checkRefusing(s, given); first != nil {
+		c.byFirstBytes(s, l, b, first)
+		c.restrictEach(e, l, b, true)
+		return
 	}
 	var rest *section
 	var rules, onServers []dividing
@@ -71,7 +72,7 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 			continue
 		}
 		if divides(when) && (mentions(when, path, method, field, cookie, query, wholeQuery, rawPath, rawTarget, client) || !b.tls && mentions(when, host)) && rest == nil {
-			c.account.Say(line, convert.Lost, "the listener's others setting distinguishes clients only by protocol: use first_bytes or routes")
+			c.account.Say(line, convert.Lost, onlyByProtocol)
 		}
 		rules = append(rules, dividing{line, when, to})
 		if rest != nil {

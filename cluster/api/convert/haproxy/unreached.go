@@ -21,6 +21,19 @@ func (c *converter) checkDisabled(s *section) {
 	}
 }
 
+// excuseRefusals is for a backend that exists only to refuse clients, such as a default that each frontend overrides. It gets
+// no pool, so nothing else reads its lines.
+func (c *converter) excuseRefusals(s *section) {
+	if _, read := c.rules[s]; read || c.used[s] || s.kind != "backend" || c.hasServers(s) {
+		return
+	}
+	for _, line := range s.ownNamed("tcp-request") {
+		if isVerdict(line) && !c.said(line) {
+			c.account.Say(line, convert.NotNeeded, "this backend has no servers, and no converted rule leads to it")
+		}
+	}
+}
+
 // ofBackend finds the names of backends in samples such as nbsrv(app), and in the track of a server.
 var ofBackend = convert.Pattern(`(?:\(| track )([^\s(),/]+)`)
 
