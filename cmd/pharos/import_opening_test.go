@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -372,5 +373,41 @@ func TestFirstBytesChooseAsInHAProxy(t *testing.T) {
 				t.Errorf("%s answers %q to %+v; HAProxy is at %s", address, answer, tt, vip)
 			}
 		}
+	}
+}
+
+// answerTo sends bytes to a port of HAProxy and of Pharos, and returns the names of the servers that answer.
+func answerTo(t *testing.T, vip netip.Addr, doors map[uint16]string, port uint16, says string) (old, imported string) {
+	t.Helper()
+	ask := func(address, says string) string {
+		c, err := net.Dial("tcp", address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		_ = c.SetDeadline(time.Now().Add(15 * time.Second))
+		_, _ = io.WriteString(c, says)
+		answer, _ := bufio.NewReader(c).ReadString(']') // A client that is refused gets none.
+		_, name, _ := strings.Cut(strings.TrimSuffix(answer, "]"), "[")
+		return name
+	}
+	return ask(netip.AddrPortFrom(vip, port).String(), says), ask(doors[port], fmt.Sprintf("PROXY TCP4 %s %s 40000 %d\r\n%s", vip, vip, port, says))
+}
+
+// The kernel gives each connection to either bind, so a client without TLS gets through only some of the time.
+func TestAPortWithAndWithoutTLSIsSharedAsInHAProxy(t *testing.T) {
+	t.Parallel()
+	s := sandbox.Enter(t)
+	if s == nil {
+		return
+	}
+	vip, doors := bothRun(t, s, "listen both\nbind :1001\nbind :1001 ssl crt /etc/haproxy/certs/orchard.example.pem\nserver s "+namedServer(t, "one", false, nil)+"\n", 1001)
+	seen := map[string]bool{}
+	for i := 0; i < 100 && len(seen) < 4; i++ {
+		old, imported := answerTo(t, vip, doors, 1001, "SSH-2.0-OpenSSH_9.2\r\n")
+		seen["HAProxy "+old], seen["Pharos "+imported] = true, true
+	}
+	if len(seen) != 4 {
+		t.Errorf("each must both serve and refuse the client, but the outcomes are %v", seen)
 	}
 }

@@ -123,13 +123,16 @@ func (c *converter) secondBind(first *bind, b bind) {
 	}
 	word := first.differsIn(b)
 	note := fmt.Sprintf("port %d is bound twice with different %s, but one listener serves the clients of both: use the same options", b.port, word)
-	requires := func(b bind) bool { return b.tls && places(b.words, "verify")["verify"] == "required" }
-	if requires(b) && !requires(*first) {
+	if b.requiresCertificate() && !first.requiresCertificate() {
 		*first, b = b, *first
 	} else if word == "ssl" {
 		note = fmt.Sprintf("port %d is bound both with and without TLS: %s", b.port, byChance)
 	}
 	c.account.Say(b.line, convert.Lost, note)
+}
+
+func (b bind) requiresCertificate() bool {
+	return b.tls && places(b.words, "verify")["verify"] == "required"
 }
 
 // differsOnlyInCertificates reports whether two binds have TLS and the same options, except for crt.

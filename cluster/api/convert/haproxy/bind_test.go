@@ -12,6 +12,8 @@ func TestASecondBindAtOnePortMustHaveTheSameTerms(t *testing.T) {
 		{"a PROXY header", first + "bind :::443 ssl crt a.pem accept-proxy", "", lost + " accept-proxy"},
 		{"the second asks for certificates", first + "bind :443 ssl crt a.pem ca-file ca.pem verify required", "client_auth: require", lost},
 		{"only IPv6 asks for certificates", first + "bind :::443 ssl crt a.pem ca-file ca.pem verify required", `{sources: ["0.0.0.0/0"], pool: shared-443-ipv4}`, ""},
+		{"with TLS and without", first + "bind :443", "pool: shared-443", ""},
+		{"without TLS beside a request for certificates", "bind :443\nbind :443 ssl crt a.pem ca-file ca.pem verify required", "client_auth: require", lost},
 		{"the first asks for certificates", "bind :443 ssl crt a.pem ca-file ca.pem verify required\n" + first, "client_auth: require", lost},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

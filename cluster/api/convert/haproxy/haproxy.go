@@ -214,8 +214,8 @@ func (c *converter) settle() {
 		default:
 			c.account.Say(s.head, outcome, note)
 		}
-		if s.shared != "" {
-			c.account.Also(s.head, s.shared)
+		for _, note := range s.shared {
+			c.account.Also(s.head, note)
 		}
 		if s.kind == "global" || s.kind == "defaults" {
 			for _, line := range s.own {

@@ -22,7 +22,7 @@ type section struct {
 	host       string   // All its requests are for this host. It is set only if the servers get the host as the TLS server name.
 	forced     bool     // Its single server gets requests even while it is down.
 	origin     *section // In a copy without persistence, it points to the original. Otherwise it is nil.
-	shared     string   // This note says that other frontends have its port. It is empty if none has.
+	shared     []string // These notes say which of its ports have several binds.
 	implied    bool     // The section names no mode, but its rules need HTTP.
 
 	acls     map[string][]*directive.Directive

@@ -133,7 +133,7 @@ func TestLessUsualServersAndBinds(t *testing.T) {
 		{name: "a stick that says nothing", rules: own + "stick none\nserver s 192.0.2.8:80", lost: "HAProxy also rejects this line"},
 		{name: "short for all addresses", rules: "bind tcp@0:81", has: "port: 81"},
 		{name: "two frontends at a port, of which one expects a PROXY header", rules: "listen other\nbind :80 accept-proxy\nserver s 192.0.2.8:80", lost: "Pharos gives all of them to the first"},
-		{name: "a port with TLS and without", rules: "bind :80 ssl crt a.pem", lost: "is bound both with and without TLS"},
+		{name: "a port with TLS and without, which cannot move", rules: "bind :80 ssl crt a.pem transparent", lost: "is bound both with and without TLS"},
 	})
 }
 

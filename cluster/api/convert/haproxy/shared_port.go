@@ -154,7 +154,7 @@ func fitOneListener(all []sharer) bool {
 func (c *converter) canShare(all []sharer) bool {
 	for i, s := range all {
 		c.draft.Spend(s.line.At, len(s.lines())/4)
-		if slices.ContainsFunc(all[:i], func(o sharer) bool { return o.section == s.section && o.ipv6 == s.ipv6 }) {
+		if slices.ContainsFunc(all[:i], s.repeats) {
 			return false // That is surely a mistake, and secondBind keeps the safer bind.
 		}
 		// Behind a PROXY header, a listener knows only the family of the client that the header names.
@@ -163,6 +163,13 @@ func (c *converter) canShare(all []sharer) bool {
 		}
 	}
 	return true
+}
+
+// repeats reports whether two binds of one frontend are for the same clients. One with TLS and one without are not: each serves
+// clients that the other cannot. If one requires certificates, though, the other must not become a way around it.
+func (s sharer) repeats(other sharer) bool {
+	return s.section == other.section && s.ipv6 == other.ipv6 &&
+		(s.bind.tls == other.bind.tls || s.bind.requiresCertificate() || other.bind.requiresCertificate())
 }
 
 func (s sharer) acceptsProxy() bool { return acceptsProxy(s.line) }
@@ -200,6 +207,11 @@ func (c *converter) distribute(all []sharer, number byte) {
 		door.add(first, "bind", first.Arg(1))
 	}
 	note := fmt.Sprintf("%d frontends have port %d, and the listener %s distributes the connections among them as HAProxy does: if that is a mistake, remove one and import again", len(all), port, door.name)
+	if !slices.ContainsFunc(all, func(s sharer) bool { return s.section != all[0].section }) {
+		door.head.Comments = []string{"This port had binds with and without TLS. As in HAProxy, each connection goes to any one of them."}
+		note = fmt.Sprintf("port %d is bound both with and without TLS, and the listener %s distributes the connections among the binds as HAProxy does, "+
+			"whatever a client speaks: if that is a mistake, remove one and import again", port, door.name)
+	}
 	ofIPv4 := door // This section has the servers for the clients of IPv4.
 	if slices.ContainsFunc(all, func(s sharer) bool { return s.ipv6 != all[0].ipv6 }) {
 		ofIPv4 = c.addSection("backend", door.name+"-ipv4", first)
@@ -220,7 +232,7 @@ func (c *converter) distribute(all []sharer, number byte) {
 				d.Source, d.Words[1] = d.String(), "session"
 			}
 		}
-		s.shared, s.all = note, nil
+		s.shared, s.all = distinct(append(s.shared, note)), nil
 	}
 }
 
