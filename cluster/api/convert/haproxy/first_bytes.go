@@ -77,7 +77,8 @@ func (c *converter) planFirstBytes(s *section, l *convert.Listener, b bind) *fir
 }
 
 // refusalsByBytes returns rules without a backend for the clients that a frontend refuses, and the lines that they stand for. It
-// returns none unless these ask for literal bytes alone: the signs for TLS and HTTP let in more than HAProxy's parsers do.
+// returns none unless these ask for literal bytes or for versions of TLS. Other rules on protocols are left to the method
+// sources, since the signs for TLS and HTTP let in more than HAProxy's parsers do.
 func (c *converter) refusalsByBytes(s *section) (rules []dividing, guards []*directive.Directive) {
 	left := &formula{op: always} // No rule has accepted these clients.
 	for _, line := range s.named("tcp-request") {
@@ -85,7 +86,7 @@ func (c *converter) refusalsByBytes(s *section) (rules []dividing, guards []*dir
 			continue
 		}
 		_, when, err := c.exactCondition(s, line.Args())
-		if guards = append(guards, line); err != nil || !when.onlyAbout(leading) || left.size() > maxParts {
+		if guards = append(guards, line); err != nil || !when.onlyAbout(leading, hello) || left.size() > maxParts {
 			return nil, nil
 		}
 		if line.Arg(2) == "accept" {
@@ -94,7 +95,8 @@ func (c *converter) refusalsByBytes(s *section) (rules []dividing, guards []*dir
 			rules = append(rules, dividing{line: line, when: join(and, left, when)})
 		}
 	}
-	if !slices.ContainsFunc(rules, func(r dividing) bool { return mentions(r.when, leading) }) {
+	if !slices.ContainsFunc(rules, func(r dividing) bool { return mentions(r.when, leading) }) ||
+		slices.ContainsFunc(rules, func(r dividing) bool { return mentions(r.when, hello) && !asksForVersion(r.when) }) {
 		return nil, nil
 	}
 	return rules, guards

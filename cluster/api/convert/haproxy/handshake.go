@@ -2,7 +2,6 @@ package haproxy
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/registry"
@@ -47,17 +46,4 @@ func (c *converter) handshake(t *registry.ListenerTLS, b bind) {
 		t.Ciphers, note = convert.CipherSuites(list)
 		c.account.Say(from, convert.Converted, note)
 	}
-}
-
-// ofRecordVersion reads a condition on req.ssl_ver, which is the version in the first bytes of a handshake. A section
-// for HTTP never sees those bytes, since HAProxy has either decrypted them or parsed them as a request.
-func (c *converter) ofRecordVersion(s *section, with comparison) (*formula, error) {
-	switch mode := s.last("mode"); {
-	case with.way == "found" || takesEachHello().MatchString(strings.Join(with.values, " ")):
-		return newAtom(atom{on: hello}), nil
-	case mode != nil && s.http():
-		c.account.Say(mode, convert.Converted, "with HTTP, req.ssl_ver matches no client, as in HAProxy: the listener's tls.min_version limits the versions")
-		return &formula{op: never}, nil
-	}
-	return nil, unable("a listener cannot choose or refuse clients by req.ssl_ver: let the servers refuse old versions; where Pharos terminates TLS, it accepts only 1.2 and 1.3")
 }

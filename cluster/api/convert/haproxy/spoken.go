@@ -20,10 +20,6 @@ const noProtocol = unable("conditions on the first bytes are converted only for 
 
 const onlyByProtocol = "the listener's others setting distinguishes clients only by protocol: use first_bytes or routes"
 
-// takesEachHello finds the conditions on req.ssl_ver that hold for all versions of TLS, from 3.1 to 3.3. TLS 1.3 names no
-// higher one there (RFC 8446 section 5.1).
-var takesEachHello = convert.Pattern(`^(gt [0-2](\.0)?|ge ([0-3](\.0)?|3\.1)|([0-3](\.0)?|3\.1):(3\.[3-9]|[4-9](\.\d)?)?)$`)
-
 // spoken makes a condition on the first bytes of a client one on its protocol.
 func spoken(values []string, binary bool) (*formula, error) {
 	var any []*formula
