@@ -211,7 +211,8 @@ type Server struct {
 	// server gets no work.
 	CheckHost string `json:"check_host" format:"server_host"`
 	AgentPort uint16 `json:"agent_port" range:"1..65535"` // where this server's agent listens, in place of agent.port
-	// Connection overrides the pool's connection settings for this server. Absent: as the pool says.
+	// Connection overrides the pool's connection settings for this server. Absent: as the pool says. Two servers may have
+	// the same address if only one has tls, or if they differ in tls.server_name or send_proxy.
 	Connection *Connection `json:"connection" null:"write {} for a connection in clear and without a PROXY header, or remove it to use the settings of the pool"`
 }
 

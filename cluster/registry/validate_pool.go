@@ -4,7 +4,7 @@ import "strings"
 
 // pool checks the rules for several fields of a pool together.
 func (c *checker) pool(p string, o Pool) {
-	c.servers(p+".servers", o.Servers)
+	c.servers(p+".servers", o)
 	c.sockets(p, o)
 	c.discovery(p, o)
 	if o.HealthCheck != nil {
@@ -54,15 +54,29 @@ func (c *checker) pool(p string, o Pool) {
 	}
 }
 
-func (c *checker) servers(path string, servers []Server) {
-	owners := make(map[Endpoint]string, len(servers))
-	for i, s := range servers {
+// servers refuses a server that repeats another. Servers at one address can still be different ones, such as two sites behind
+// a router that chooses by the server name. One of them then has the key connection, so a cluster with nodes that lack this key
+// never stores such a pool, and the kernel never forwards to it.
+func (c *checker) servers(path string, p Pool) {
+	type way struct {
+		address    Endpoint
+		encrypted  bool
+		serverName string
+		header     ProxyHeader
+	}
+	owners := make(map[way]string, len(p.Servers))
+	for i, s := range p.Servers {
 		if s.CheckAddress.IsValid() || s.CheckHost != "" {
 			c.checkAddress(element(path, i), s)
 		}
-		switch other, taken := owners[s.Address]; {
+		to := p.ConnectionTo(s)
+		key := way{address: s.Address, header: to.SendProxy}
+		if to.TLS != nil {
+			key.encrypted, key.serverName = true, to.TLS.ServerName
+		}
+		switch other, taken := owners[key]; {
 		case !taken:
-			owners[s.Address] = s.Name
+			owners[key] = s.Name
 		case notServerAddress(string(s.Address)) == "":
 			c.add(element(path, i)+".address", "%s is the address of server %s already", s.Address, quote(other))
 		}

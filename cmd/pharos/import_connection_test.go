@@ -39,6 +39,8 @@ listen web
  server c PLAIN
  server d TOLD send-proxy check-send-proxy port OWN
  server e BOTH ssl verify none send-proxy-v2
+ server f NAMED ssl verify none sni str(f.example)
+ server g TOLD
 listen bytes
  mode tcp
  bind :1002
@@ -47,6 +49,8 @@ listen bytes
  server a SECURE ssl verify none sni str(a.example)
  server b NAMED ssl verify none sni str(b.example)
  server e BOTH ssl verify none send-proxy-v2
+ server f NAMED ssl verify none sni str(f.example)
+ server g TOLD
 `
 
 // peeked is a connection whose first bytes were looked at.
@@ -137,10 +141,10 @@ func TestUnlikeServersAreSpokenToAsByHAProxy(t *testing.T) {
 				way, _ := io.ReadAll(response.Body)
 				ways[string(way)] = true
 			}
-			for end := time.Now().Add(time.Minute); len(ways) < 5 && time.Now().Before(end); {
+			for end := time.Now().Add(time.Minute); len(ways) < 7 && time.Now().Before(end); {
 				ask()
 			}
-			want := []string{"BOTH v2 tls", "NAMED tls b.example", "PLAIN", "SECURE tls a.example", "TOLD v1"}
+			want := []string{"BOTH v2 tls", "NAMED tls b.example", "NAMED tls f.example", "PLAIN", "SECURE tls a.example", "TOLD", "TOLD v1"}
 			if got := slices.Sorted(maps.Keys(ways)); !slices.Equal(got, want) {
 				t.Errorf("behind %s the servers say %q, want %q; HAProxy is at %s", address, got, want, vip)
 			}
@@ -153,14 +157,14 @@ func TestUnlikeServersAreSpokenToAsByHAProxy(t *testing.T) {
 			return slices.Sorted(maps.Keys(checks[version]))
 		}
 		got := seen()
-		for deadline := time.After(time.Minute); len(got) < 5; got = seen() {
+		for deadline := time.After(time.Minute); len(got) < 6; got = seen() {
 			select {
 			case <-checked:
 			case <-deadline:
 				t.Fatalf("timed out waiting for a check of each server by %s: there were %q", version, got)
 			}
 		}
-		if want := []string{"BOTH v2 tls", "NAMED tls", "PLAIN", "SECURE tls", "TOLD v1"}; !slices.Equal(got, want) {
+		if want := []string{"BOTH v2 tls", "NAMED tls", "PLAIN", "SECURE tls", "TOLD", "TOLD v1"}; !slices.Equal(got, want) {
 			t.Errorf("the checks by %s came as %q, want %q", version, got, want)
 		}
 	}

@@ -147,9 +147,9 @@ func (all *speeches) note(p *convert.Pool, w speech) {
 	}
 }
 
-// contradicts reports whether a pool already has a server at this address with other connection settings.
+// contradicts reports whether a pool already has a server that it cannot tell from this one, with other connection settings.
 func (all *speeches) contradicts(m *members, address registry.Endpoint, w speech) bool {
-	i, known := m.at[address]
+	i, known := m.ways[w.to(address)]
 	return known && all.servers[i] != w
 }
 

@@ -8,12 +8,26 @@ import (
 
 // members finds the servers of a pool without a search, since a backend can have thousands.
 type members struct {
-	at    map[registry.Endpoint]int // It has the index of each server.
+	at    map[registry.Endpoint]int // It has the index of the last server at each address.
+	ways  map[approach]int          // It has the index of each server that a line of the pool's own backend has added.
 	names convert.Names
 }
 
+// approach has all that tells two servers of a pool apart.
+type approach struct {
+	address     registry.Endpoint
+	secure      bool
+	name, proxy string
+}
+
+func (w speech) to(address registry.Endpoint) approach {
+	return approach{address, w.secure, w.name, w.proxy}
+}
+
 func (c *converter) membersOf(p *convert.Pool) *members {
-	return directive.Once(c.members, p, func() *members { return &members{map[registry.Endpoint]int{}, convert.Names{}} })
+	return directive.Once(c.members, p, func() *members {
+		return &members{map[registry.Endpoint]int{}, map[approach]int{}, convert.Names{}}
+	})
 }
 
 // appendServer adds a server to a pool. It returns the server's name, which is the wished one or a similar one that is free.

@@ -97,9 +97,9 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 				o.port = 0
 			}
 			if lost == "" && spoken.contradicts(c.membersOf(p), address, w) {
-				lost = "a pool cannot have two servers with the same address and different connection settings: move this server to its own pool"
+				lost = "two servers of a pool can have the same address only if they differ in ssl, sni or send-proxy: move this server to its own pool"
 			}
-			c.addServer(p, line, o, port)
+			c.addServer(p, line, o, w, port)
 			spoken.note(p, w)
 			if lost == "" && common != nil {
 				lost = c.differs(s, *common, o, templates)
@@ -167,6 +167,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 		own, spares := p.AllServers(), from.AllServers()
 		p.AllBackups = active(own) == len(own) && active(spares) == len(spares) && (len(spares) > 1 || findsServers(from))
 		spareTemplates(p, from)
+		firstSpare := len(p.Servers)
 		for _, spare := range from.Servers {
 			spare.Backup, spare.Unchecked = true, spare.Unchecked || from.HealthCheck == nil
 			spare.AgentPort = 0
@@ -174,7 +175,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 				spare.CheckPort, spare.CheckAddress, spare.CheckHost = 0, netip.Addr{}, ""
 			}
 			spare.Connection = keptIn(p, from, spare.Connection)
-			if _, known := c.membersOf(p).at[spare.Address]; !known {
+			if i, known := c.membersOf(p).at[spare.Address]; !known || i >= firstSpare { // Two spares can have one address.
 				c.appendServer(p, spare, spare.Name)
 			}
 		}

@@ -240,7 +240,7 @@ func (c *converter) findDispatches() {
 var families = []string{"ipv4", "ipv6", "tcp", "tcp4", "tcp6"}
 
 // addServer adds the server of a line to a pool. port is that of the listener, for servers that have none.
-func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o settings, port uint16) {
+func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o settings, w speech, port uint16) {
 	address, reason := c.serverAddress(line.Arg(2), port)
 	if socket := cmp.Or(c.socketOf(line.Arg(2)), convert.LocalSocket(address)); c.links[socket].line != nil {
 		address, reason, c.hops = socket, "", append(c.hops, socket)
@@ -274,7 +274,7 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 		s.Weight = new(int)
 		*s.Weight = 1
 	}
-	if i, known := c.membersOf(p).at[address]; known {
+	if i, known := c.membersOf(p).ways[w.to(address)]; known {
 		same := &p.Servers[i]
 		if same.Backup == s.Backup {
 			if !s.Backup && *s.Weight > 0 {
@@ -288,6 +288,7 @@ func (c *converter) addServer(p *convert.Pool, line *directive.Directive, o sett
 		c.account.Say(line, convert.Converted, fmt.Sprintf("this server is merged into %s, which has the same address and gets the sum of both weights", same.Name))
 		return
 	}
+	c.membersOf(p).ways[w.to(address)] = len(p.Servers)
 	s.Name = c.appendServer(p, s, wished)
 	note := ""
 	switch {

@@ -12,3 +12,8 @@ pools:
       - {name: b, address: "[::1]:80"}
       - {name: c, address: 10.0.0.1:80}
       - {name: d, address: 10.0.0.1:81}
+      - {name: e, address: 10.0.0.1:80, connection: {}}
+      - {name: f, address: 10.0.0.1:80, connection: {send_proxy: v1}}
+      - {name: g, address: 10.0.0.1:80, connection: {tls: {server_name: g.example}}}
+      - {name: h, address: 10.0.0.1:80, connection: {tls: {server_name: h.example}}}
+      - {name: i, address: 10.0.0.1:80, connection: {tls: {server_name: h.example, insecure_skip_verify: true}}}
