@@ -45,3 +45,14 @@ func TestOpeningsThatAreLost(t *testing.T) {
 		})
 	}
 }
+
+// The other rules were once lost together with this one.
+func TestAServerNameWithinTLSIsLostAlone(t *testing.T) {
+	const text = "backend a\nserver s 192.0.2.1:1\nlisten f\nbind :443 ssl crt a.pem\ntcp-request inspect-delay 5s\ntcp-request content accept if HTTP\n" +
+		"use_backend a if { req.ssl_sni a.example }\nuse_backend a if { path /a }\nserver s 192.0.2.2:1\n"
+	document, draft, err := convertText(t, []byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkResult(t, document, draft, "{paths: [/a], pool: a}", "matches only a second handshake")
+}
