@@ -75,6 +75,7 @@ func products() []shape {
 		{"spellings of parameters", h, httpListen + "<http-request deny if { urlp_reg(q#) %2[0F] }\n>"},
 		{"rewrites and fallbacks", n, "server { root /www; <rewrite ^/o#/a /b;\nlocation /p#/ { try_files $uri /e#.html; }\n> }"},
 		{"ifs and fallbacks", n, "server { root /www; <if ($uri = /o#) { return 403; }\nlocation /p#/ { try_files $uri /e#.html; }\n> }"},
+		{"ports and names", n, "server { <listen #; server_name ~^h#\\.example$;\n> }"},
 		{"referers", n, "server { <valid_referers h#.example;\nif ($invalid_referer) { return 403; }\n> }"},
 		{"ports and locations", n, "server { <listen #;\n" + toServer + "> }"},
 		{"headers and locations", n, "server { <add_header X-# a;\n" + toServer + "> }"},

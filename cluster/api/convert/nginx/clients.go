@@ -76,7 +76,7 @@ func (v *server) mayTrust() bool {
 // passesOn reports whether a directive, or one within it, passes on a field of a proxy in front.
 func passesOn(d *directive.Directive) bool {
 	if d.Name() != "proxy_set_header" && d.Name() != "grpc_set_header" {
-		return slices.ContainsFunc(d.Block, passesOn)
+		return slices.ContainsFunc(d.All("proxy_set_header", "grpc_set_header", "location", "if", "limit_except"), passesOn)
 	}
 	name := strings.ToLower(d.Arg(1))
 	return convert.IsFromProxies(name) && d.Arg(2) == "$http_"+strings.ReplaceAll(name, "-", "_")

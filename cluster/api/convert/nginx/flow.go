@@ -17,14 +17,7 @@ type next func(*scope, place)
 
 // inOrder returns the steps of a block in the order of the file.
 func inOrder(block *directive.Directive) []*directive.Directive {
-	var all []*directive.Directive
-	for _, d := range block.Block {
-		switch d.Name() {
-		case "set", "if", "rewrite", "return", "break":
-			all = append(all, d)
-		}
-	}
-	return all
+	return block.All("set", "if", "rewrite", "return", "break")
 }
 
 // flow follows the steps of a block for the requests of a place. What an if or a rewrite takes away gets

@@ -101,6 +101,7 @@ func inOrderOfNames(servers []*server, first *server) []named {
 	}
 	var all, tails, regexes []named
 	for _, s := range servers {
+		s.budget.Spend(s.At, len(s.names)/8+len(s.tails)+len(s.regexes)) // Each port reads them again.
 		for _, name := range s.names {
 			whole, pattern := name, ""
 			if isWildcard(name) {
@@ -149,6 +150,7 @@ func inOrderOfNames(servers []*server, first *server) []named {
 		if all[i].server != first {
 			continue
 		}
+		first.budget.Spend(first.At, (len(all)-i)/16)
 		others := slices.ContainsFunc(all[i+1:], func(o named) bool { return o.server != first && o.overlaps(all[i]) })
 		grouped := all[i].regex != nil && all[i].regex.numGroups() > 0 // its groups are empty for other names
 		if !others && !grouped {
