@@ -48,6 +48,7 @@ type converter struct {
 	monitoring   bool                                         // The converter is reading the condition of a monitor fail.
 	exact        bool                                         // The method exactCondition is reading the condition.
 	ofVariable   bool                                         // The converter is reading a condition on the expression of a set-var.
+	passing      bool                                         // The converter is reading the conditions of the rules before a set-var.
 	tracking     bool                                         // The converter is reading the condition of a track-sc.
 	rules        map[*section][]*rule
 	pools        map[poolKey]*convert.Pool

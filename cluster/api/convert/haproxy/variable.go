@@ -196,11 +196,17 @@ const maxPassed = 4
 
 // passes returns the condition that none of some rules applies to a request. unknown is a rule for which routes cannot tell.
 func (c *converter) passes(s *section, lines []*directive.Directive) (all *formula, unknown *directive.Directive) {
-	defer func(responding, ofVariable bool, partly string) {
-		c.responding, c.ofVariable, c.partly = responding, ofVariable, partly
-	}(c.responding, c.ofVariable, c.partly)
-	c.responding, c.ofVariable = false, false
 	all = &formula{op: always}
+	if len(lines) == 0 {
+		return all, nil
+	}
+	if c.passing { // Sections that lead to each other would come back to these rules without end.
+		return nil, lines[0]
+	}
+	defer func(responding, ofVariable bool, partly string) {
+		c.responding, c.ofVariable, c.partly, c.passing = responding, ofVariable, partly, false
+	}(c.responding, c.ofVariable, c.partly)
+	c.responding, c.ofVariable, c.passing = false, false, true
 	for i, line := range lines {
 		if i == maxPassed {
 			return nil, line

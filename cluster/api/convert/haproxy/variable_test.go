@@ -42,6 +42,7 @@ func TestVariablesStandForWhatRulesHaveSet(t *testing.T) {
 		{name: "from the backend to the frontend", rules: "http-response" + marks + asks + own + flag, lost: "depends on the backend"},
 		{name: "some go past it", rules: "http-request allow if METH_GET\n" + flag + "use_backend a" + asks, has: "methods: [GET, HEAD], pool: rest"},
 		{name: "some are answered by chance before it", rules: "http-request deny if { rand(2) eq 0 }\n" + flag + "http-after-response" + marks + asks, lost: "some requests do not get the variable"},
+		{name: "sections that lead to each other", rules: "listen one\nbind :81\nuse_backend two\nhttp-request allow" + asks + flag + "listen two\nbind :82\nuse_backend one\nhttp-request allow" + asks + flag, lost: "some requests do not get the variable"},
 		{name: "a field that a rule has set", rules: "http-request" + marks + "\n" + set + "hdr(x-a)\nuse_backend a if { var(txn.v) -m str 1 }", lost: "an earlier rule changes"},
 		{name: "it lasts for the connection", rules: "http-request set-var(sess.v) int(1) if { path /a }\nuse_backend a if { var(sess.v) -m bool }", lost: "routes keep no state"},
 		{name: "it is taken away", rules: flag + "http-request unset-var(txn.v) if METH_GET\nuse_backend a" + asks, lost: "only a plain http-request set-var can be converted"},
