@@ -3,6 +3,7 @@ package haproxy
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -85,11 +86,12 @@ func (c *converter) neverCounts(s *section, all []call, with comparison) bool {
 		return false
 	}
 	number := cmp.Or(m[2], strings.Join(last.args[:min(1, len(last.args))], ""))
+	index, invalid := strconv.Atoi(number)
 	reason := ""
 	switch holds, err := with.decide("int", "0"); {
-	case m[1] == "sc" && (number == "" || strings.Trim(number, "0123456789") != ""): // HAProxy rejects the line.
+	case m[1] == "sc" && (invalid != nil || index < 0): // HAProxy rejects the line.
 		return false
-	case m[1] == "sc" && !c.tracksNear(s, "track-sc"+number): // Without a value, no comparison holds.
+	case m[1] == "sc" && !c.tracksNear(s, index): // Without a value, no comparison holds.
 		reason = "no track-sc" + number + " tracks the clients"
 	case counters[m[3]]: // The method exceeds checks the table of such a rate.
 		return false
@@ -104,15 +106,24 @@ func (c *converter) neverCounts(s *section, all []call, with comparison) bool {
 	return true
 }
 
-// tracksNear reports whether a section has an action such as track-sc0, or one that its requests can also pass.
-func (c *converter) tracksNear(s *section, action string) bool {
-	return len(trackers(s, action)) > 0 || slices.ContainsFunc(c.sections, func(other *section) bool {
+// tracksNear reports whether a section has the track-sc of a number, or one that its requests can also pass.
+func (c *converter) tracksNear(s *section, number int) bool {
+	tracks := func(d *directive.Directive) bool {
+		words := tracking(d)
+		if words == nil {
+			return false
+		}
+		n, err := strconv.Atoi(strings.TrimPrefix(words[0], "track-sc")) // HAProxy also takes 00 for 0.
+		return err != nil || n == number
+	}
+	return slices.ContainsFunc(s.lines(), tracks) || slices.ContainsFunc(c.sections, func(other *section) bool {
 		c.draft.Spend(s.head.At, 1)
-		return (leadsTo(other, cmp.Or(s.origin, s)) || leadsTo(s, other)) && len(trackers(other, action)) > 0
+		return (leadsTo(other, cmp.Or(s.origin, s)) || leadsTo(s, other)) && slices.ContainsFunc(other.lines(), tracks)
 	})
 }
 
-// anyTableHas reports whether a stick table has a counter. That may be so if clients are tracked in a table that is not in the file.
+// anyTableHas reports whether a stick table has a counter. That may be so if clients are tracked in a table that is not in the file,
+// or if a table has an environment variable that is not set.
 func (c *converter) anyTableHas(counter string) bool {
 	return directive.Once(c.counted, counter, func() bool {
 		return slices.ContainsFunc(c.sections, func(s *section) bool {
@@ -120,7 +131,7 @@ func (c *converter) anyTableHas(counter string) bool {
 				if words := tracking(d); words != nil {
 					return c.table(cmp.Or(places(words, "table")["table"], s.name)) == nil
 				}
-				return (d.Words[0] == "stick-table" || d.Words[0] == "table") && strings.Contains(textOf(d), counter)
+				return (d.Words[0] == "stick-table" || d.Words[0] == "table") && (strings.Contains(textOf(d), counter) || c.unknowns[d] != nil)
 			})
 		})
 	})
@@ -143,10 +154,10 @@ func (c *converter) respellArrays(line *directive.Directive) {
 	}
 }
 
-// changesNothing reports whether an action is for an array that no table has.
+// changesNothing reports whether an action is for an array that no table has, neither its values nor their rates.
 func (c *converter) changesNothing(action string) bool {
 	m := ofArray().FindStringSubmatch(action)
-	return m != nil && !c.anyTableHas(m[1]+"(")
+	return m != nil && !c.anyTableHas(m[1]+"(") && !c.anyTableHas(m[1]+"_rate(")
 }
 
 var ofArray = convert.Pattern(`^sc-(?:inc|set|add)-(gp[ct])\(`)
