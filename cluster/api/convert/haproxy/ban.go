@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -108,6 +109,7 @@ func (c *converter) banRule(s *section, line *directive.Directive) (*banRule, ma
 		return nil, mark{}
 	}
 	switch compared := strings.Join(test[1:], " "); {
+	case verb == "get" && line.Words[0] == "use_backend" && c.servesBefore(s, line): // A ban would also refuse those requests.
 	case verb == "get" && len(before) == 0 && (compared == "gt 0" || compared == "ge 1" || m.counter == "gpt0" && compared == "eq 1"):
 		return r, m
 	case verb == "inc" && slices.Contains([]string{"", "--", "gt 0", "ge 0", "ge 1"}, compared) && hasLimit(s, before) &&
@@ -209,6 +211,9 @@ func (c *converter) respellBan(b *ban) {
 			action = b.readers[0].action
 		default:
 			action = []string{"http-request", "reject"}
+			if answer, _ := c.refusalBy(b.readers[0].line); answer.status != 0 {
+				action = []string{"http-request", "deny", "deny_status", strconv.Itoa(answer.status)}
+			}
 		}
 		if c.raisers[r.line] = r; len(b.readers) > 0 {
 			r.ban = long

@@ -20,6 +20,9 @@ import (
 
 // limitOr makes a limit of each alternative of a condition that has one. refuse makes the rules for the other alternatives.
 func (c *converter) limitOr(s *section, l *convert.Listener, line *directive.Directive, when *formula, exempt []netip.Prefix, refuse func(*formula) ([]*rule, error)) (all []*rule, err error) {
+	if r := c.raisers[line]; r != nil && r.ban > 0 && slices.ContainsFunc(when.alternatives(), func(one *formula) bool { return !mentions(one, over) }) {
+		return nil, unable("Pharos bans clients only for exceeding a rate, but this rule also bans for another reason: write a separate rule for the rate")
+	}
 	var others []*formula
 	for _, one := range when.alternatives() {
 		rest, limits := one.with(over, yes)

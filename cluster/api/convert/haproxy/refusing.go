@@ -39,6 +39,16 @@ func (c *converter) refusalBy(line *directive.Directive) (r refusal, ok bool) {
 	return r, allowed.RefusalStatus.Holds(r.status)
 }
 
+// servesBefore reports whether a use_backend before the given one leads to a backend that does not refuse all requests.
+func (c *converter) servesBefore(s *section, line *directive.Directive) bool {
+	all := s.named("use_backend")
+	return slices.ContainsFunc(all[:max(slices.Index(all, line), 0)], func(earlier *directive.Directive) bool {
+		c.draft.Spend(line.At, 1)
+		_, refuses := c.refusalBy(earlier)
+		return !refuses
+	})
+}
+
 // limitByBackend makes the limits of such a use_backend.
 func (c *converter) limitByBackend(s *section, l *convert.Listener, line *directive.Directive, when *formula) ([]*rule, error) {
 	if _, refuses := c.refusalBy(line); !refuses {
