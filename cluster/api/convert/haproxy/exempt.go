@@ -68,6 +68,16 @@ func (c *converter) allowedBefore(s *section, rule *directive.Directive) (networ
 	return unique(networks), false
 }
 
+// skipsTracking reports whether requests can get from a frontend to a backend without passing one of its track-sc: an allow
+// comes before that, or it tracks only responses.
+func skipsTracking(s *section) bool {
+	allows := false
+	return slices.ContainsFunc(s.named("http-request", "http-response"), func(d *directive.Directive) bool {
+		allows = allows || begins(d, "http-request", "allow")
+		return tracking(d) != nil && (allows || d.Words[0] == "http-response")
+	})
+}
+
 // answerBefore returns a rule that answers requests by itself before HAProxy gets to a limit, or nil.
 func answerBefore(s *section, limit *directive.Directive) *directive.Directive {
 	if limit.Words[0] != "http-request" && limit.Words[0] != "use_backend" {

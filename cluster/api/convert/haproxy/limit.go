@@ -195,7 +195,7 @@ func (c *converter) onlyFrontend(s *section) *section {
 	}
 	c.draft.Spend(s.head.At, len(c.sections))
 	all := slices.DeleteFunc(slices.Clone(c.sections), func(front *section) bool { return !leadsTo(front, s) })
-	if len(all) != 1 || all[0].last("use_backend") != nil {
+	if len(all) != 1 || all[0].last("use_backend") != nil || skipsTracking(all[0]) {
 		return nil
 	}
 	return all[0]

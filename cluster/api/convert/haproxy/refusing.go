@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -54,6 +55,9 @@ func (c *converter) limitByBackend(s *section, l *convert.Listener, line *direct
 	if _, refuses := c.refusalBy(line); !refuses {
 		return nil, unable("a limit can only refuse clients, but this backend does something else with them: set client_limit, or limits on a route")
 	}
+	if skipsTracking(s) {
+		return nil, unable("some requests get to this line without passing a track-sc, but a limit would count them: use http-request deny behind the track-sc")
+	}
 	if line != s.named("use_backend")[0] || s.last("redirect") != nil {
 		l = nil // Only routes can leave out the requests that these lines take.
 	}
@@ -62,4 +66,19 @@ func (c *converter) limitByBackend(s *section, l *convert.Listener, line *direct
 	return c.limitOr(s, l, line, when, nil, func(others *formula) ([]*rule, error) {
 		return []*rule{{line: line, when: others, does: action{to: to}}}, nil
 	})
+}
+
+// checkCounted reports a use_backend whose limits miss requests that HAProxy counts, since earlier lines lead them elsewhere.
+func (c *converter) checkCounted(rules, before []*rule) {
+	for _, r := range rules {
+		if r.does.change == nil {
+			continue
+		}
+		for _, earlier := range before {
+			if c.draft.Spend(r.line.At, 1); earlier.does.change == nil && !excludes(earlier.when, r.when) {
+				c.account.Say(r.line, convert.Lost, fmt.Sprintf("HAProxy also counts the requests that line %d takes, but the limit counts only those that it can refuse: to count and limit all, set client_limit", earlier.line.At.Line))
+				break
+			}
+		}
+	}
 }

@@ -41,6 +41,7 @@ func (c *converter) frontendRules(s *section, l *convert.Listener) []*rule {
 			if err != nil {
 				c.account.Say(line, convert.Lost, err.Error())
 			}
+			c.checkCounted(rules, before)
 			before = append(before, rules...)
 		}
 	}
