@@ -12,8 +12,9 @@ import (
 // This file is about conditions on a header field to which an earlier rule has given a value, such as the client's address.
 // A route tests the text that it puts into the field. Likewise, a variable that copies the field gets that text.
 
-// oneItem finds the texts that give one item of a list, whatever the request is like: they can have no comma.
-var oneItem = convert.Pattern(`^(?:[^$,"]|\$\{(?:(?:client|vip)\.(?:address|port)|scheme|method|host|header\.Host|header\.[\w-]+ \| item -?\d+)\})+$`)
+// oneItem finds the texts that give one item of a list, whatever the request is like: they can have no comma. They have no
+// blank either, which HAProxy would trim if the variable beside it were empty.
+var oneItem = convert.Pattern(`^(?:[^$,"\s]|\$\{(?:(?:client|vip)\.(?:address|port)|scheme|method|host|header\.Host|header\.[\w-]+ \| item -?\d+)\})+$`)
 
 // withInserted returns a condition with tests of these texts in the place of such fields.
 func (b *builder) withInserted(f *formula) *formula {

@@ -326,7 +326,8 @@ func (c *converter) testVariable(s *section, words []string) (*formula, error) {
 
 // testAssigned is test for the expression of a set-var, which has seen the request as it came.
 func (c *converter) testAssigned(s *section, words []string) (*formula, error) {
-	if ofEachRequest().MatchString(words[0]) && slices.Equal(words[1:], []string{"-m", "found"}) {
+	hasID := words[0] != "unique-id" || s.last("unique-id-format") != nil
+	if ofEachRequest().MatchString(words[0]) && hasID && slices.Equal(words[1:], []string{"-m", "found"}) {
 		return &formula{op: always}, nil
 	}
 	defer func(responding, ofVariable bool) { c.responding, c.ofVariable = responding, ofVariable }(c.responding, c.ofVariable)
