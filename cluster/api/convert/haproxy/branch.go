@@ -27,13 +27,14 @@ func (b branches) taken() bool {
 	return true
 }
 
-// take follows a directive that begins with a dot. note says what the import has assumed for it.
-func (b *branches) take(words []string, system convert.System) (note string, err error) {
+// take follows a directive that begins with a dot. unset are the environment variables in it that are not set. note says
+// what the import has assumed for it.
+func (b *branches) take(words, unset []string, system convert.System) (note string, err error) {
 	all := *b
 	if len(all) == 0 && (words[0] == ".elif" || words[0] == ".else" || words[0] == ".endif") {
 		return "", errors.New(words[0] + " has no .if before it")
 	}
-	c := &blockCondition{rest: strings.Join(words[1:], " "), system: system}
+	c := &blockCondition{rest: strings.Join(words[1:], " "), system: system, unset: unset}
 	switch words[0] {
 	case ".if":
 		// HAProxy does not read conditions in a skipped part, which can be meant for a newer version.
@@ -55,6 +56,12 @@ func (b *branches) take(words []string, system convert.System) (note string, err
 	if c.assumes {
 		note = "the import assumes the newest HAProxy, built with OpenSSL and all features: if yours differs, remove the lines that it skips"
 	}
+	if len(c.unset) > 0 && c.read {
+		if note != "" {
+			note += "; "
+		}
+		note += "the environment here lacks " + strings.Join(c.unset, " and ") + ": if HAProxy has another environment, convert again in that one"
+	}
 	return note, c.err
 }
 
@@ -62,8 +69,10 @@ func (b *branches) take(words []string, system convert.System) (note string, err
 type blockCondition struct {
 	rest    string // This text is not read yet.
 	system  convert.System
-	depth   int  // So many parentheses are open.
-	assumes bool // The result depends on how HAProxy was built.
+	depth   int      // So many parentheses are open.
+	assumes bool     // The result depends on how HAProxy was built.
+	read    bool     // The condition has been evaluated.
+	unset   []string // These environment variables are not set here, but may be for HAProxy.
 	err     error
 }
 
@@ -71,6 +80,7 @@ type blockCondition struct {
 const maxBlockDepth = 1024
 
 func (c *blockCondition) evaluate() bool {
+	c.read = true
 	if strings.TrimSpace(c.rest) == "" { // A variable that is not set gives this.
 		return false
 	}
@@ -137,11 +147,15 @@ func (c *blockCondition) term() bool {
 	return c.predicate(m[2], m[3]) != inverted
 }
 
-func (c *blockCondition) predicate(name, arguments string) bool {
-	first, second, _ := strings.Cut(arguments, ",")
+func (c *blockCondition) predicate(name, text string) bool {
+	all := append(arguments(text), "")
+	first, second := all[0], all[1]
 	switch name {
 	case "defined":
 		_, known := c.system.LookupEnv(first)
+		if !known {
+			c.unset = append(c.unset, first)
+		}
 		return known
 	case "streq":
 		return first == second

@@ -9,9 +9,10 @@ import (
 // A wrong value would drop the rules of a block without a report.
 func TestConditionsOfBlocksHaveHAProxysValues(t *testing.T) {
 	for condition, want := range map[string]string{
-		"1": "taken", "-1": "taken", "0x10": "taken", "00": "skipped", "": "skipped", `"$UNSET"`: "skipped",
+		"1": "taken", "-1": "taken", "0x10": "taken", "00": "skipped", "": "skipped", `"$UNSET"`: "skipped, unset",
 		"1 || 0 && 0": "taken", "(1 || 0) && 0": "skipped", "!(0 || 1)": "skipped", "!!(!0)": "taken", "(0 || 0)": "skipped",
-		`streq("a||b",a||b)`: "taken", "streq(a, a)": "skipped", "!defined(UNSET) && strstr(abc,b)": "taken",
+		`streq("a||b",a||b)`: "taken", "streq(a, a)": "skipped", "!defined(UNSET) && strstr(abc,b)": "taken, unset",
+		`streq('"a,b"','"a,b"')`:                            "taken",
 		"enabled(EPOLL) && ssllib_name_startswith(OpenSSL)": "taken, assumed", "version_before(2.0)": "skipped, assumed",
 		"true": "refused", "known(a)": "refused", "(1": "refused", "1 1": "refused", "1 &&": "refused", strings.Repeat("(", 2000): "refused",
 		"0\n.if newer(a)\n.elif newer(b)\n.endif": "skipped",
@@ -28,6 +29,9 @@ func TestConditionsOfBlocksHaveHAProxysValues(t *testing.T) {
 		}
 		if err == nil && strings.Contains(fmt.Sprint(draft.Entries), "assumes the newest HAProxy") {
 			got += ", assumed"
+		}
+		if err == nil && strings.Contains(fmt.Sprint(draft.Entries), "the environment here lacks UNSET") {
+			got += ", unset"
 		}
 		if got != want {
 			t.Errorf("the block of .if %.60s is %s, want %s", condition, got, want)

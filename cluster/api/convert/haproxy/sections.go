@@ -78,7 +78,7 @@ func (c *converter) read(file convert.Source) error {
 			continue
 		}
 		if strings.HasPrefix(words[0], ".") {
-			note, err := branches.take(words, c.env)
+			note, err := branches.take(words, missing, c.env)
 			if err != nil {
 				return &convert.SyntaxError{At: at, Reason: err.Error()}
 			}
