@@ -117,7 +117,7 @@ func (l *loginScript) isReadBy(s *section, line *directive.Directive) bool {
 	reads := func(d *directive.Directive) bool {
 		return slices.ContainsFunc(readVariable().FindAllStringSubmatch(textOf(d), -1), func(m []string) bool { return l.has(m[1]) })
 	}
-	if line.Words[0] == "acl" || strings.Contains(line.Words[0], "log") || onlyLogs(line.Arg(1)) {
+	if line.Words[0] == "acl" || isForLog(line) {
 		return false
 	}
 	return reads(line) || slices.ContainsFunc(line.Words, func(word string) bool {
@@ -225,17 +225,31 @@ func (c *changes) setByLogin(name string) {
 // A route would read the client's own field there.
 func (c *converter) readLater(s *section, line *directive.Directive, name string) error {
 	earlier := s.lines()[:max(slices.Index(s.lines(), line), 0)]
+	captures := slices.ContainsFunc(c.sections, func(s *section) bool { // If a rule reads captures, they are not only for the log.
+		return slices.ContainsFunc(s.own, func(d *directive.Directive) bool {
+			return !isForLog(d) && strings.Contains(textOf(d), "capture.req.hdr")
+		})
+	})
 	for _, other := range c.sections {
 		c.draft.Spend(line.At, len(other.own)/8)
 		for _, d := range other.own {
 			reads := strings.HasPrefix(d.Arg(1), "replace-") && strings.EqualFold(d.Arg(2), name) ||
+				strings.EqualFold(name, "cookie") && readsCookie().MatchString(textOf(d)) ||
 				slices.ContainsFunc(fieldsIn().FindAllStringSubmatch(textOf(d), -1), func(m []string) bool { return strings.EqualFold(m[1], name) })
-			if reads && !onlyLogs(d.Arg(1)) && !strings.Contains(d.Words[0], "log") && (d.Words[0] != "http-request" || !slices.Contains(earlier, d)) {
+			if reads && (!isForLog(d) || captures && begins(d, "http-request", "capture")) && (d.Words[0] != "http-request" || !slices.Contains(earlier, d)) {
 				return unable(fmt.Sprintf("line %d reads %s, but routes see the client's own field and not that of auth: move that rule to a server, and complete the auth of the routes", d.At.Line, name))
 			}
 		}
 	}
 	return nil
+}
+
+// readsCookie finds the samples that read Cookie without naming the field.
+var readsCookie = convert.Pattern(`\bcook(ie\(|_|\b)`)
+
+// isForLog reports whether a line only says what goes into the log.
+func isForLog(line *directive.Directive) bool {
+	return strings.Contains(line.Words[0], "log") || onlyLogs(line.Arg(1))
 }
 
 // isLost reports whether the report has a line as a loss so far.

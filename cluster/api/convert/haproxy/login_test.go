@@ -103,6 +103,7 @@ func TestAuthRequestBecomesForwardAuth(t *testing.T) {
 		deny      = "http-request deny if" + failed + "\n"
 		intercept = "http-request lua.auth-intercept gate /check "
 		user      = "http-request set-header X-User %[var(req.auth_response_header.x_auth_user)]"
+		capture   = "http-request capture req.hdr(remote-user) len 64\n"
 		authelia  = `acl protected hdr(host) -m reg -i ^(?i)(a|b)\.example
 			http-request set-var(req.questionmark) str(?) if { query -m found }
 			http-request del-header Remote-User
@@ -129,6 +130,7 @@ func TestAuthRequestBecomesForwardAuth(t *testing.T) {
 		{way: way{name: "an exception", rules: ask + "http-request deny if !private" + failed, goes: map[string]string{"h/private": "rest", "h/": checked}}},
 		{way: way{name: "the script refuses by itself", rules: intercept + "GET * - * if private", goes: some}},
 		{way: way{name: "a second value of a field", rules: "http-request set-header X-A 1 if { hdr(x-area) a }\n" + intercept + "GET * - * if { hdr(x-area) private }", goes: map[string]string{"h/ X-Area: a, private": checked}}},
+		{way: way{name: "a copied field for the log", rules: intercept + "HEAD * remote-user *\n" + capture, goes: all}},
 		{way: way{name: "a login page", rules: ask + "http-request redirect location https://login.example/?to=%[path] if" + failed, has: `sign_in: "https://login.example/?to=${path}"`}},
 		{way: way{name: "a field of the answer", rules: ask + deny + user, has: `X-User: "${auth.x-auth-user}"`}},
 		{way: way{name: "a field if the answer has it", rules: ask + deny + user + " if { var(req.auth_response_header.x_auth_user) -m found }", has: `X-User: "${auth.x-auth-user}"`}},
@@ -155,6 +157,8 @@ func TestAuthRequestBecomesForwardAuth(t *testing.T) {
 		{way{name: "a lost field for the auth server", rules: "http-request set-header X-Tenant %[lua.mine]\n" + ask + deny, lost: "would not get what line 11 makes"}, true},
 		{way{name: "a rule reads a copied field", rules: intercept + "HEAD * remote-user *\nhttp-request deny unless { hdr(remote-user) admin }", lost: "line 12 reads remote-user"}, true},
 		{way{name: "a rule reads a field from a variable", rules: ask + user + "\nhttp-request deny unless { hdr(x-user) admin }", lost: "line 13 reads X-User"}, true},
+		{way{name: "a rule reads the capture of a copied field", rules: intercept + "HEAD * remote-user *\n" + capture + "http-request set-header X-User %[capture.req.hdr(0)]", lost: "line 12 reads remote-user"}, true},
+		{way{name: "a rule reads a cookie from a variable", rules: ask + deny + "http-request set-header Cookie %[var(req.auth_response_header.jar)]\nhttp-request deny unless { req.cook(role) admin }", lost: "line 14 reads Cookie"}, true},
 		{way{name: "two calls", rules: ask + deny + ask + deny, lost: "only one auth"}, true},
 		{way{name: "a password too", rules: ask + deny + "http-request auth unless { http_auth(l) }\nuserlist l\nuser a insecure-password b", lost: "only one auth"}, true},
 		{way{name: "two servers", rules: "http-request lua.auth-intercept two /c HEAD * - *\nbackend two\nserver a 192.0.2.1:80\nserver b 192.0.2.2:80", lost: "one fixed server"}, true},
