@@ -39,8 +39,9 @@ type loginScript struct {
 	wider   string // It says which clients auth admits, although the library refuses them. It may be empty.
 	err     error  // It says why a file that looks like the library cannot be replaced.
 	calls   []*directive.Directive
-	readers []*directive.Directive // These rules read its variables, directly or through an ACL.
-	tests   map[string]resultTest  // The key is the name of an atom with the subject result.
+	readers []*directive.Directive        // These rules read its variables, directly or through an ACL.
+	heeded  map[*directive.Directive]bool // The routes admit and pass on no more than these readers do, even if they are lost.
+	tests   map[string]resultTest         // The key is the name of an atom with the subject result.
 }
 
 // loginCall is what a line asks of a library.
@@ -79,7 +80,7 @@ func (b *builder) hasCalled(a *atom) bool {
 func (c *converter) findLogins() {
 	c.logins = []*loginScript{{loginLibrary: &authRequest, read: c.authRequestCall}, {loginLibrary: &jwtVerify, read: c.jwtVerifyCall}}
 	for _, l := range c.logins {
-		l.tests = map[string]resultTest{}
+		l.tests, l.heeded = map[string]resultTest{}, map[*directive.Directive]bool{}
 		for _, s := range c.sections {
 			for _, line := range s.ownNamed("http-request") {
 				if slices.Contains(l.actions, line.Arg(1)) {
@@ -109,13 +110,13 @@ func (l *loginScript) has(variable string) bool {
 		slices.ContainsFunc(l.others, func(prefix string) bool { return strings.HasPrefix(variable, prefix) })
 }
 
-// readVariable finds the samples that read a variable. Its group is the name.
-var readVariable = convert.Pattern(`(?:^|[^\w-])var\(([^,)]+)`)
+// readVariable finds the names of variables. Not only the sample var reads them, but also converters such as strcmp.
+var readVariable = convert.Pattern(`\b(?:txn|req)\.[\w.]+`)
 
 // isReadBy reports whether the result of the library matters to a rule.
 func (l *loginScript) isReadBy(s *section, line *directive.Directive) bool {
 	reads := func(d *directive.Directive) bool {
-		return slices.ContainsFunc(readVariable().FindAllStringSubmatch(textOf(d), -1), func(m []string) bool { return l.has(m[1]) })
+		return slices.ContainsFunc(readVariable().FindAllString(textOf(d), -1), l.has)
 	}
 	if line.Words[0] == "acl" || isForLog(line) {
 		return false
@@ -258,6 +259,18 @@ func (c *converter) isLost(line *directive.Directive) bool {
 	return said && outcome == convert.Lost
 }
 
+// ignoredReader returns a line that reads the result of a library and leaves no trace in the routes, or nil. Such a line
+// may refuse clients that have passed, or replace their header fields. A header field for the response does neither.
+func (c *converter) ignoredReader(l *loginScript) *directive.Directive {
+	for _, d := range l.readers {
+		forResponse := stageOf(d.Words[0], true) != onRequest && strings.HasSuffix(d.Arg(1), "-header")
+		if (c.isLost(d) || d.Words[0] == "tcp-request") && !l.heeded[d] && !forResponse { // The report may not have a tcp-request yet.
+			return d
+		}
+	}
+	return nil
+}
+
 // endLogin gives a route its auth, once all of its rules are known. pool says whether servers get its requests.
 func (c *changes) endLogin(pool bool) {
 	l := c.login
@@ -267,7 +280,10 @@ func (c *changes) endLogin(pool bool) {
 	c.login = nil // Several routes may be made of the same changes.
 	say := func(line *directive.Directive, reason string) { c.c.account.Say(line, convert.Lost, reason) }
 	c.builder.work += len(l.script.readers)
-	switch {
+	switch ignored := c.c.ignoredReader(l.script); {
+	case ignored != nil:
+		l.unsafe = true
+		say(l.line, fmt.Sprintf("line %d depends on the result, and cannot be converted: move that rule to a server, and complete the auth of the routes", ignored.At.Line))
 	case l.complete:
 	case l.refusal != nil:
 		say(l.refusal, "auth refuses all clients that fail, but the rules refuse only some of them: let the auth server admit the others")

@@ -122,6 +122,7 @@ func (c *converter) resultRules(s *section, l *convert.Listener, line *directive
 		lose(err.Error())
 		return nil
 	}
+	script.heeded[line] = true
 	// The auth server's own redirect needs no rule, since clients get its answer.
 	follows := places(words, "location")["location"] == "%[var("+authLocation+")]" && !strings.Contains(strings.Join(words, " "), "-cookie")
 	var answers []*rule
@@ -202,6 +203,7 @@ func (c *changes) signIn(r *rule) error {
 // detailRules returns the rules for a line that sets a header field by the result of a library.
 func (c *converter) detailRules(s *section, line *directive.Directive, script *loginScript) []*rule {
 	defer c.readingResult(script)()
+	script.heeded[line] = true
 	name := line.Arg(2)
 	words, when, err := c.conditionOf(s, line)
 	c.whole(line)
