@@ -222,7 +222,7 @@ func (c *converter) detailRules(s *section, line *directive.Directive, script *l
 	switch key := strings.ToLower(name); {
 	case err != nil:
 	case line.Arg(1) != "set-header" || len(words) != 3 || !isDetail || !plainDetail().MatchString(detail) || line.Arg(3) != "%[var("+variable+")]" ||
-		script.isOpen(when, ifPresent) || mentions(when, user, over) || len(c.writers[variable]) > 0:
+		script.isOpen(when, ifPresent) || script.holdsWithout(when) || mentions(when, user, over) || len(c.writers[variable]) > 0:
 		err = unable("the import converts only a set-header to one whole variable " + script.details + "NAME: write the field in the auth of the routes")
 	case unfit != nil || registry.Unfit("header", name) != "" || sentAlways[key] != nil ||
 		script.loginLibrary == &jwtVerify && strings.ReplaceAll(key, "_", "-") == "x-forwarded-user":
@@ -253,6 +253,11 @@ func (c *converter) detailRules(s *section, line *directive.Directive, script *l
 		&rule{line: line, when: join(and, script.wasCalled(), script.supposing(when, ifPresent, yes)), does: action{script: script, change: func(c *changes) error {
 			return c.copyDetail(name, detail)
 		}}})
+}
+
+// holdsWithout reports whether a condition tests the result, and can hold without a value or for clients that have failed.
+func (l *loginScript) holdsWithout(when *formula) bool {
+	return mentions(when, result) && (l.supposing(when, ifNotCalled, yes).op != never || l.supposing(when, ifFailed, no).op != never)
 }
 
 // plainDetail matches the names of the answer's fields and of the claims that auth can copy.
