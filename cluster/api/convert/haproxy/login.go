@@ -205,6 +205,7 @@ func (c *converter) callRules(s *section, line *directive.Directive, script *log
 		err = cmp.Or(unsafe, err)
 		c.login = &login{script: script, line: line, auth: auth, unfinished: err != nil}
 		for _, name := range call.fields {
+			c.checkFallback(line, name)
 			c.setByLogin(name)
 		}
 		if call.refuses {
@@ -220,6 +221,13 @@ const secondAuth = unable("a route can have only one auth, and its requests pass
 func (c *changes) setByLogin(name string) {
 	c.login.fields = append(c.login.fields, name)
 	_ = setsToClaim(name).change(c) // It never fails.
+}
+
+// checkFallback reports a line that leaves the value of an earlier rule in a header field if the library has none.
+func (c *changes) checkFallback(line *directive.Directive, name string) {
+	if c.request.set[strings.ToLower(name)][1] != "" {
+		c.c.account.Say(line, convert.Lost, "if auth has no value for "+name+", servers get no such field, and not the value of the earlier rule: give servers that default")
+	}
 }
 
 // readLater returns an error if a rule may read a header field after a line has set it to a result of a library.

@@ -251,6 +251,9 @@ func (c *converter) detailRules(s *section, line *directive.Directive, script *l
 	return append(rules,
 		&rule{line: line, when: join(and, negate(script.wasCalled()), script.supposing(when, ifNotCalled, yes)), does: removes},
 		&rule{line: line, when: join(and, script.wasCalled(), script.supposing(when, ifPresent, yes)), does: action{script: script, change: func(c *changes) error {
+			if asks {
+				c.checkFallback(line, name)
+			}
 			return c.copyDetail(name, detail)
 		}}})
 }

@@ -141,6 +141,8 @@ func TestAuthRequestBecomesForwardAuth(t *testing.T) {
 		{way: way{name: "a cookie for the client", rules: ask + deny + "http-response set-header Set-Cookie %[var(req.auth_response_header.set_cookie)]", goes: all, lost: "set_cookie"}},
 		{way: way{name: "a field if the answer lacks it", rules: ask + deny + user + " unless { var(req.auth_response_header.x_auth_user) -m found }", has: "remove: [X-User]", lost: "one whole variable"}},
 		{way: way{name: "a field for those that fail", rules: ask + user + " if { var(txn.auth_response_successful) -m int 0 }", has: "remove: [X-User]", lost: "one whole variable"}},
+		{way: way{name: "a default for a copied field", rules: "http-request set-header Role guest\n" + intercept + "HEAD * role *", lost: "value of the earlier rule"}},
+		{way: way{name: "a default for a field from a variable", rules: "http-request set-header X-User guest\n" + ask + deny + user + " if { var(req.auth_response_header.x_auth_user) -m found }", lost: "value of the earlier rule"}},
 		{way: way{name: "credentials", rules: intercept + "HEAD * authorization *", has: `Authorization: "${auth.authorization}"`, lost: "keeps the client's authorization"}},
 		{way: way{name: "only one status is refused", rules: ask + "http-request deny if { var(txn.auth_response_code) -m int 403 }", goes: all, lost: "only some of them"}},
 		{way: way{name: "only one status passes", rules: ask + "http-request deny unless { var(txn.auth_response_code) -m int 200 }", goes: map[string]string{"h/": "403 with a password"}, lost: "might apply"}},
