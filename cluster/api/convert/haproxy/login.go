@@ -348,9 +348,12 @@ func (c *converter) loginLines() map[convert.Position]bool {
 func withField(fields map[string]string, name, value string) map[string]string {
 	out := map[string]string{}
 	maps.Copy(out, fields)
-	maps.DeleteFunc(out, func(other, _ string) bool {
-		return strings.EqualFold(strings.ReplaceAll(other, "_", "-"), strings.ReplaceAll(name, "_", "-"))
-	})
+	maps.DeleteFunc(out, func(other, _ string) bool { return sameField(other, name) })
 	out[name] = value
 	return out
+}
+
+// sameField reports whether auth takes two names for one header field.
+func sameField(a, b string) bool {
+	return strings.EqualFold(strings.ReplaceAll(a, "_", "-"), strings.ReplaceAll(b, "_", "-"))
 }

@@ -136,21 +136,46 @@ func (b *builder) toAuthServer(s *section, call *directive.Directive) (fields ma
 		if r.line == call {
 			break
 		}
-		if r.line.Words[0] != "http-request" || !changesField(r.line) {
+		if !changesField(r.line) {
 			continue
 		}
 		e := r.does.edits
 		switch {
 		case e == nil || e.how == byClaim || notForAuth().MatchString(e.value) || e.how == "add" && sentAlways[strings.ToLower(e.name)] == nil:
 			unknown(r.line)
+		case hasOtherSpelling(fields, e.name): // auth.forward removes all other spellings of a field that it sets.
+			if e.how != "del" {
+				unknown(r.line)
+			}
 		case registry.Unfit("header", e.name) == "": // The others are about the connection.
 			fields = withField(fields, http.CanonicalHeaderKey(e.name), b.fillMarks(e.value))
 		}
+	}
+	// A file that replaces this field only for some requests trusts the others. The auth server would take their proxy for
+	// the client, and may admit its network without a login.
+	_, replaced := fields["X-Forwarded-For"]
+	if i := slices.IndexFunc(earlier, replacesClients); i >= 0 && !replaced && len(b.l.TrustedSources) == 0 {
+		err = cmp.Or[error](err, unable(fmt.Sprintf("line %d keeps the X-Forwarded-For of some requests, but auth.forward sends the peer's address: list your proxies in trusted_sources%s", earlier[i].At.Line, finishForward)))
 	}
 	if len(fields) > allowed.AuthHeaders {
 		return nil, unable(fmt.Sprintf("auth.forward can set at most %d headers for the auth server: choose its request_headers%s", allowed.AuthHeaders, finishForward))
 	}
 	return fields, err
+}
+
+// replacesClients reports whether a line drops the addresses that a request has in X-Forwarded-For.
+func replacesClients(line *directive.Directive) bool {
+	return (line.Arg(1) == "set-header" || line.Arg(1) == "del-header") && slices.Contains(changedBy(line), "x-forwarded-for")
+}
+
+// hasOtherSpelling reports whether a field with a value differs from a name by hyphens and underscores.
+func hasOtherSpelling(fields map[string]string, name string) bool {
+	for other, value := range fields {
+		if value != "" && !strings.EqualFold(other, name) && sameField(other, name) {
+			return true
+		}
+	}
+	return false
 }
 
 // changesField reports whether a line changes a header field that the library sends.
