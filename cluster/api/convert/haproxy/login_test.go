@@ -31,6 +31,7 @@ func standInLibraries(t *testing.T) {
 		t.Cleanup(func() { l.fingerprint = real })
 		l.fingerprint = fingerprint([]byte(code))
 		files[l.file], files["changed/"+l.file] = "-- a comment\n"+code, code+" more()"
+		files["changed/off-"+l.file] = "--[[\n" + code + "\n--]]"
 	}
 	for name, text := range files {
 		if err := os.WriteFile("testdata/"+name, []byte(text), 0o600); err != nil {
@@ -173,6 +174,7 @@ func TestAuthRequestBecomesForwardAuth(t *testing.T) {
 		{way{name: "a backend closes the connection", rules: ask + "use_backend b\nbackend b\nserver s 192.0.2.2:80\ntcp-request content reject if" + failed, lost: "line 15 depends on the result"}, true},
 		{way{name: "trusted proxies", rules: "http-request del-header X-Forwarded-For if !{ src 10.0.0.0/8 }\n" + ask + deny, lost: "line 11 keeps the X-Forwarded-For"}, true},
 		{way{name: "two spellings for the auth server", rules: "http-request set-header X-Tenant a\nhttp-request set-header X_Tenant b\n" + ask + deny, lost: "would not get what line 12 makes"}, true},
+		{way{name: "code within a long comment", rules: ask + deny + "global\nlua-load testdata/changed/off-auth-request.lua", lost: "this is other code"}, true},
 		{way{name: "two calls", rules: ask + deny + ask + deny, lost: "only one auth"}, true},
 		{way{name: "a password too", rules: ask + deny + "http-request auth unless { http_auth(l) }\nuserlist l\nuser a insecure-password b", lost: "only one auth"}, true},
 		{way{name: "two servers", rules: "http-request lua.auth-intercept two /c HEAD * - *\nbackend two\nserver a 192.0.2.1:80\nserver b 192.0.2.2:80", lost: "one fixed server"}, true},
