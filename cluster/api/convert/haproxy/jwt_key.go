@@ -36,13 +36,16 @@ func (c *converter) hideTokenSources() {
 	byVariable := slices.ContainsFunc(slices.Collect(maps.Values(c.tokenKeys)), isVariable)
 	marks := []string{"jwt_verify("} // What follows one of these is hidden.
 	if len(c.tokenKeys) > 0 || slices.ContainsFunc(c.sections, namesOAuthSecret) {
-		marks = append(marks, "setenv")
+		marks = append(marks, "setenv", oauthSecret)
 	}
 	if byVariable {
 		marks = append(marks, "set-var")
 	}
 	for _, s := range c.sections {
 		for _, line := range append([]*directive.Directive{s.head}, s.own...) {
+			if slices.Contains(line.Words, oauthSecret) {
+				line.Comments = nil // They may have an old secret, or the rest of one with a #.
+			}
 			for _, mark := range marks {
 				for i, comment := range line.Comments {
 					if before, _, found := strings.Cut(comment, mark); found {

@@ -207,7 +207,7 @@ func TestJWTVerifyBecomesJWTAuth(t *testing.T) {
 	})
 	secret := "s" + rand.Text() + rand.Text()
 	document, draft := checkConversion(t, "global\n"+load+".if 0\nsetenv OAUTH_HMAC_SECRET "+secret+"\n.endif\n#setenv OAUTH_HMAC_SECRET "+secret+"\nsetenv OAUTH_HMAC_SECRET "+secret+
-		"\nlisten web\nmode http\nbind :80\nserver a 192.0.2.1:80\nacl private path /\n"+verify, "secrets: "+secret, wider)
+		" # It was "+secret+"\nset-env OAUTH_HMAC_SECRET "+secret+"\n# OAUTH_HMAC_SECRET="+secret+"\nlisten web\nmode http\nbind :80\nserver a 192.0.2.1:80\nacl private path /\n"+verify, "secrets: "+secret, wider)
 	if all := document + fmt.Sprint(draft.Entries); strings.Count(all, secret) != 1 {
 		t.Errorf("only auth.jwt may have the secret:\n%s", all)
 	}
