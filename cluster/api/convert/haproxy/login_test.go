@@ -121,7 +121,7 @@ func TestAuthRequestBecomesForwardAuth(t *testing.T) {
 		{way: way{name: "a field that a rule sets first", rules: authelia, has: `X-Forwarded-Uri: "${path}?${query}"`}},
 		{way: way{name: "a field that servers get anyway", rules: "http-request set-header X-Real-IP %[src]\n" + ask + deny, has: `X-Real-Ip: "${client.address}"`}},
 		{way: way{name: "a field that a rule removes first", rules: "http-request del-header X-Admin\n" + ask + deny, has: `X-Admin: ""`}},
-		{way: way{name: "a rule removes another spelling", rules: "http-request set-header X-Tenant a\nhttp-request del-header X_Tenant\n" + ask + deny, has: "X-Tenant: a"}},
+		{way: way{name: "a rule removes another spelling", rules: "http-request set-header X-Tenant a\nhttp-request del-header X_Tenant\n" + ask + deny, has: "  X-Tenant: a"}},
 		{way: way{name: "an old rule before the backend", rules: "reqidel ^X-Admin:\nuse_backend b\nbackend b\nserver s 192.0.2.2:80\n" + ask + deny, has: `X-Admin: ""`}},
 		{way: way{name: "no proxy is trusted", rules: "http-request del-header X-Forwarded-For\n" + ask + deny, has: `X-Forwarded-For: ""`}},
 		{way: way{name: "a field that only Pharos would send", rules: ask + deny, has: `X-Forwarded-Uri: ""`}},
