@@ -130,8 +130,7 @@ func (l *loginScript) isReadBy(s *section, line *directive.Directive) bool {
 // readLoginScript takes up a file of Lua, and reports whether it is one of the libraries. err is why it cannot be read.
 func (c *converter) readLoginScript(line *directive.Directive, code []byte, err error) bool {
 	for _, l := range c.logins {
-		// The libraries have no long comments. A fingerprint ignores the lines that begin and end one, but not the code between.
-		switch known := err == nil && fingerprint(code) == l.fingerprint && !longComment().Match(code); {
+		switch known := err == nil && isLibrary(code, l.fingerprint); {
 		case known && len(l.calls) == 0:
 			c.account.Say(line, convert.NotNeeded, "no rule calls this script")
 		case known:
@@ -150,8 +149,6 @@ func (c *converter) readLoginScript(line *directive.Directive, code []byte, err 
 	}
 	return false
 }
-
-var longComment = convert.Pattern(`--\[=*\[`)
 
 func (l *loginScript) unknown() error {
 	return unable(fmt.Sprintf("the import knows only one unmodified version of %s from %s, and this is other code: complete the auth of the routes by hand", l.file, l.origin))

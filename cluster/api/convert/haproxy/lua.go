@@ -23,8 +23,15 @@ func fingerprint(code []byte) string {
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(strings.Fields(luaComment().ReplaceAllString(string(code), "")), " "))))
 }
 
+// isLibrary reports whether some code is that of a known library. None of them has a long comment. A fingerprint ignores
+// the lines that begin and end one, so it would not show that the code between them is turned off.
+func isLibrary(code []byte, known string) bool {
+	return fingerprint(code) == known && !longComment().Match(code)
+}
+
 var (
-	callsLua = convert.Pattern(`(^|[\s\[,(])lua\.`)
+	longComment = convert.Pattern(`--\[=*\[`)
+	callsLua    = convert.Pattern(`(^|[\s\[,(])lua\.`)
 	// actsAlone finds the means by which code can have an effect although no rule calls it.
 	actsAlone = convert.Pattern(`\b(register_(init|task|cli)|event_sub|(set|del)_map|(add|del)_acl|require|dofile|load|loadfile|os\.execute|io\.popen|Map)\b`)
 )
@@ -44,7 +51,7 @@ func (c *converter) readLua(line *directive.Directive, code []byte, err error) {
 	case err != nil:
 	case !called && !actsAlone().MatchString(luaComment().ReplaceAllString(string(code), "")):
 		c.account.Say(line, convert.NotNeeded, "no rule calls this script, and it does not run on its own")
-	case fingerprint(code) == corsLibrary:
+	case isLibrary(code, corsLibrary):
 		c.noCORS = nil
 		c.account.Say(line, convert.Converted, "routes replace this script: they answer preflight requests and allow the same origins")
 	}

@@ -11,7 +11,7 @@ func TestFilesOfLua(t *testing.T) {
 	if err := os.Mkdir("testdata", 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for name, code := range map[string]string{"cors": "-- a comment\n" + library + "\r\n", "changed": library + " more()", "task": "core.register_task(renew)"} {
+	for name, code := range map[string]string{"cors": "-- a comment\n" + library + "\r\n", "changed": library + " more()", "off": "--[[\n" + library + "\n--]]", "task": "core.register_task(renew)"} {
 		if err := os.WriteFile("testdata/"+name+".lua", []byte(code), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -30,6 +30,7 @@ func TestFilesOfLua(t *testing.T) {
 		{name: "responses name the origin", rules: allow("a.example") + load + "cors.lua", has: `add: {Vary: "Accept-Encoding,Origin"}`},
 		{name: "any origin", rules: allow("*") + load + "cors.lua", has: `set: {Access-Control-Allow-Origin: "*"}`},
 		{name: "a pattern", rules: allow("*.example") + load + "cors.lua", lost: "the Lua pattern"},
+		{name: "code that is turned off", rules: allow("*") + load + "off.lua", lost: "only for the unmodified cors.lua"},
 		{name: "other code", rules: allow("*") + load + "changed.lua", lost: "lua.cors is converted only for the unmodified cors.lua from HAProxy Technologies, February 2022 or later"},
 	})
 }
