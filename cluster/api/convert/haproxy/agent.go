@@ -39,7 +39,7 @@ func (c *converter) agents(s *section, p *convert.Pool, all map[*directive.Direc
 			p.Agent, p.FailOpen = &a, new(false)
 		case p.Agent.Send != a.Send:
 			c.account.Say(line, convert.Lost, "all agents of a pool must receive the same text: move this server to its own pool")
-		case cmp.Or(c.agentPortOf(p, line, port), p.Agent.Port) != a.Port:
+		case cmp.Or(c.agentPortOf(p, line, all[line].speech(s, false), port), p.Agent.Port) != a.Port:
 			c.account.Say(line, convert.Lost, "only a server with an address of its own can have another agent port than its pool: move this one to its own pool")
 		default:
 			p.Agent.Interval = min(p.Agent.Interval, a.Interval)
@@ -58,9 +58,9 @@ func (c *converter) agents(s *section, p *convert.Pool, all map[*directive.Direc
 }
 
 // agentPortOf returns the agent's port of the server that a line has become, or has been merged into. It is 0 for a template.
-func (c *converter) agentPortOf(p *convert.Pool, line *directive.Directive, port uint16) uint16 {
+func (c *converter) agentPortOf(p *convert.Pool, line *directive.Directive, w speech, port uint16) uint16 {
 	address, _ := c.serverAddress(line.Arg(2), port)
-	if i, known := c.membersOf(p).at[address]; known && line.Words[0] == "server" {
+	if i, known := c.membersOf(p).ways[w.to(address)]; known && line.Words[0] == "server" {
 		return p.Servers[i].AgentPort
 	}
 	return 0

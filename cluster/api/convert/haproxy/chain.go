@@ -131,7 +131,7 @@ func (c *converter) onward(backend *section) *section {
 	}
 	leads := to.frontend.last("default_backend")
 	next := c.backend(leads.Arg(1))
-	if next == nil || !bare(backend, server) || !bare(to.frontend, to.line, leads) ||
+	if next == nil || refusesContent(next) || !bare(backend, server) || !bare(to.frontend, to.line, leads) ||
 		!only(server.From(3), "send-proxy", "send-proxy-v2", "check") || only(server.From(3), "check") ||
 		!only(to.line.From(2), "accept-proxy", "tfo") || only(to.line.From(2), "tfo") {
 		return backend

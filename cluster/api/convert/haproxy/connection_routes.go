@@ -176,7 +176,8 @@ func (o *connectionRules) readChoices(c *converter, s *section, b bind) bool {
 		plain, _ := speaks(when, others).with(sni, no)
 		o.needed = o.needed || mentions(plain, client)
 		if to != s && c.hasServers(to) && refusesContent(to) {
-			if o.needed = o.needed || to != c.onlyBackend(s); !o.readGuards(c, to, b, when) {
+			// Each rule that leads to the backend repeats its guards, so their number can grow with the square of the file's size.
+			if o.needed = o.needed || to != c.onlyBackend(s); len(o.guards) > allowed.ConnectionRoutes || !o.readGuards(c, to, b, when) {
 				return false
 			}
 		}

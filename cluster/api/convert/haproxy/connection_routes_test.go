@@ -1,6 +1,8 @@
 package haproxy
 
 import (
+	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -42,4 +44,37 @@ func TestRulesOfFrontendsThatGetNoConnectionRoutes(t *testing.T) {
 		"backend web\nmode http\nserver s 192.0.2.3:1\nfrontend g\nbind :444\ndefault_backend c\nfrontend f\nbind :443\nuse_backend web if HTTP\n"
 	checkConversion(t, begin+"use_backend c if { req.ssl_sni a.example }", "", "a pool cannot refuse clients")
 	checkConversion(t, begin+"use_backend a if { req.ssl_hello_type 1 }\nuse_backend a if { src 10.0.0.0/8 }", "", "only by protocol")
+}
+
+// Another frontend converts the refusal for its own clients, which once hid that it was dropped for those of f.
+func TestARefusalThatAnotherFrontendHasConverted(t *testing.T) {
+	const (
+		guarded = "backend c\ntcp-request content reject unless { src 10.0.0.0/8 }\nserver s 192.0.2.2:1\n"
+		begin   = "backend a\nserver s 192.0.2.1:1\nfrontend f\nbind :443\ntcp-request inspect-delay 5s\n" +
+			"tcp-request content accept if { req.payload(0,1) -m found }\ndefault_backend a\n"
+		other = "frontend g\nbind :444\ndefault_backend c\n"
+	)
+	t.Run("behind a frontend that only passes clients on", func(t *testing.T) {
+		checkConversion(t, begin+"use_backend hop if { req.ssl_sni a.example }\nbackend hop\nserver s abns@x send-proxy-v2\n"+
+			"frontend inner\nbind abns@x accept-proxy\ndefault_backend c\n"+guarded+other, "{names: [a.example], pool: hop}", "")
+	})
+	t.Run("in a backend for HTTP that gets bytes", func(t *testing.T) {
+		checkConversion(t, begin+"use_backend c if !{ req.payload(0,1) -m bin 03 }\n"+guarded+"mode http\n"+other+"mode http\n", "", "does not parse HTTP")
+	})
+}
+
+// The guards were once read again for each rule, which took gigabytes for a few thousand of both.
+func TestManyRulesLeadToABackendWithManyGuards(t *testing.T) {
+	var rules, guards strings.Builder
+	for i := range 1000 {
+		fmt.Fprintf(&rules, "use_backend c if { req.ssl_sni n%d.example }\n", i)
+		fmt.Fprintf(&guards, "tcp-request content reject if { src 10.%d.%d.0/24 }\n", i/250, i%250)
+	}
+	text := "frontend f\nbind :443\ntcp-request inspect-delay 5s\n" + rules.String() + "backend c\nserver s 192.0.2.1:1\n" + guards.String()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	checkConversion(t, text, "", "a pool cannot refuse clients")
+	if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > 200<<20 {
+		t.Errorf("the import allocated %d MiB", (after.TotalAlloc-before.TotalAlloc)>>20)
+	}
 }

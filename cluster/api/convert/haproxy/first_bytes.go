@@ -81,7 +81,12 @@ func (c *converter) planFirstBytes(s *section, l *convert.Listener, b bind) *fir
 // sources, since the signs for TLS and HTTP let in more than HAProxy's parsers do.
 func (c *converter) refusalsByBytes(s *section) (rules []dividing, guards []*directive.Directive) {
 	left := &formula{op: always} // No rule has accepted these clients.
-	for _, line := range s.named("tcp-request") {
+	lines := s.named("tcp-request")
+	// A rule behind the last refusal at most ends the wait, so its condition must not cost the exact refusals.
+	for len(lines) > 0 && (!isVerdict(lines[len(lines)-1]) || lines[len(lines)-1].Arg(2) == "accept") {
+		lines = lines[:len(lines)-1]
+	}
+	for _, line := range lines {
 		if !isVerdict(line) {
 			continue
 		}

@@ -8,7 +8,6 @@ import (
 
 // members finds the servers of a pool without a search, since a backend can have thousands.
 type members struct {
-	at    map[registry.Endpoint]int // It has the index of the last server at each address.
 	ways  map[approach]int          // It has the index of each server that a line of the pool's own backend has added.
 	names convert.Names
 }
@@ -24,16 +23,23 @@ func (w speech) to(address registry.Endpoint) approach {
 	return approach{address, w.secure, w.name, w.proxy}
 }
 
+// approachOf is for a server of a pool whose connection settings are complete.
+func approachOf(p *convert.Pool, s registry.Server) approach {
+	to := p.ConnectionTo(s)
+	a := approach{address: s.Address, proxy: string(to.SendProxy)}
+	if to.TLS != nil {
+		a.secure, a.name = true, to.TLS.ServerName
+	}
+	return a
+}
+
 func (c *converter) membersOf(p *convert.Pool) *members {
-	return directive.Once(c.members, p, func() *members {
-		return &members{map[registry.Endpoint]int{}, map[approach]int{}, convert.Names{}}
-	})
+	return directive.Once(c.members, p, func() *members { return &members{map[approach]int{}, convert.Names{}} })
 }
 
 // appendServer adds a server to a pool. It returns the server's name, which is the wished one or a similar one that is free.
 func (c *converter) appendServer(p *convert.Pool, s registry.Server, wished string) string {
-	m := c.membersOf(p)
-	s.Name, m.at[s.Address] = m.names.Add(wished), len(p.Servers)
+	s.Name = c.membersOf(p).names.Add(wished)
 	p.Servers = append(p.Servers, s)
 	return s.Name
 }

@@ -19,6 +19,10 @@ func TestOpeningsThatAreLost(t *testing.T) {
 			"the bytes guard the port", " tcp-request inspect-delay 5s\n tcp-request content accept if { req.payload(0,1) -m bin 03 }\n tcp-request content reject\n",
 			`hex: ["03"]`, "",
 		},
+		{
+			"a rule that only waits follows the guard", " tcp-request content reject unless { req.payload(0,3) -m str GET }\n" + waits,
+			`hex: ["474554"]`, "",
+		},
 		{"bytes guard the port without waiting", " tcp-request content reject unless { req.payload(0,1) -m bin 03 }\n", "", other},
 		{"bytes or TLS guard the port", " tcp-request inspect-delay 5s\n tcp-request content reject unless { req.payload(0,1) -m bin 03 } || { req.ssl_hello_type 1 }\n", "", other},
 		{"two places must both match", waits + " use_backend a if { req.payload(0,1) -m bin 03 } { req.payload(4,1) -m bin 01 }\n", "", other},
@@ -55,4 +59,10 @@ func TestAServerNameWithinTLSIsLostAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	checkResult(t, document, draft, "{paths: [/a], pool: a}", "matches only a second handshake")
+}
+
+// The listener for the clients of TLS once had no pool, so the document was refused.
+func TestOnlyClientsWithoutTLSHaveABackend(t *testing.T) {
+	checkConversion(t, "frontend f\nbind :443\ntcp-request inspect-delay 5s\ntcp-request content accept if { req.payload(0,1) -m found }\n"+
+		"use_backend a unless { req.payload(0,1) -m bin 16 }\nbackend a\nserver s 192.0.2.1:1\n", "protocol: tls\n    pool: f-closed", "")
 }

@@ -167,7 +167,6 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 		own, spares := p.AllServers(), from.AllServers()
 		p.AllBackups = active(own) == len(own) && active(spares) == len(spares) && (len(spares) > 1 || findsServers(from))
 		spareTemplates(p, from)
-		firstSpare := len(p.Servers)
 		for _, spare := range from.Servers {
 			spare.Backup, spare.Unchecked = true, spare.Unchecked || from.HealthCheck == nil
 			spare.AgentPort = 0
@@ -175,7 +174,7 @@ func (c *converter) pool(s *section, http bool, port uint16) *convert.Pool {
 				spare.CheckPort, spare.CheckAddress, spare.CheckHost = 0, netip.Addr{}, ""
 			}
 			spare.Connection = keptIn(p, from, spare.Connection)
-			if i, known := c.membersOf(p).at[spare.Address]; !known || i >= firstSpare { // Two spares can have one address.
+			if _, known := c.membersOf(p).ways[approachOf(p, spare)]; !known {
 				c.appendServer(p, spare, spare.Name)
 			}
 		}
@@ -204,7 +203,8 @@ func (c *converter) unread(s *section) {
 	for _, line := range s.lines() {
 		name := line.Words[0]
 		if slices.Contains([]string{"http-request", "http-response", "http-after-response", "redirect", "cookie", "use-server", "block"}, name) ||
-			unneeded[name] == untouched || begins(line, "option", "forwardfor") || begins(line, "option", "originalto") {
+			unneeded[name] == untouched || begins(line, "option", "forwardfor") || begins(line, "option", "originalto") ||
+			isVerdict(line) && line.Arg(2) != "accept" && c.hasServers(s) {
 			c.account.Say(line, convert.Lost, "the listener forwards TCP and does not parse HTTP: give this backend an http or https listener")
 		}
 	}

@@ -29,6 +29,11 @@ func TestServersAndBindsMeanWhatTheyMeanToHAProxy(t *testing.T) {
 		{name: "a template with a header", rules: own + secure + "\nserver-template t 3 t.internal:80 send-proxy", has: "connection: {send_proxy: v1}"},
 		{name: "spares keep their TLS", rules: withSpares + secure, has: "connection: {tls: {insecure_skip_verify: true}}"},
 		{name: "two spares at one address", rules: withSpares + secure + "\nserver t 192.0.2.8:443", has: `{name: t, address: "192.0.2.8:443", weight: 1, backup: true`},
+		{name: "a spare at the address of a server", rules: withSpares + "server t 192.0.2.7:80 send-proxy", has: `{name: t, address: "192.0.2.7:80", weight: 1, backup: true`},
+		{
+			name: "the agent of a merged server, beside another way to its address", lost: "can have another agent port",
+			rules: own + "default-server agent-check\nserver s 192.0.2.8:80 agent-port 1\nserver t 192.0.2.8:80 agent-port 2 send-proxy\nserver u 192.0.2.8:80 agent-port 2",
+		},
 		{name: "two ways to one address", rules: own + secure + "\nserver t 192.0.2.8:443", has: `{name: t, address: "192.0.2.8:443", weight: 1, connection: {}}`},
 		{name: "two checks of one certificate", rules: own + secure + "\nserver t 192.0.2.8:443 ssl ca-file @system-ca", lost: "only if they differ in ssl, sni or send-proxy"},
 		{name: "TLS for one check", rules: own + "server s 192.0.2.8:80 check\nserver t 192.0.2.9:80 check check-ssl", lost: "all servers of a pool must use the same TLS settings for health checks"},

@@ -52,11 +52,13 @@ func (c *converter) checkRefusing(s *section, given []dividing) {
 	if last := s.last("default_backend"); last != nil {
 		given = append(slices.Clip(given), dividing{line: last})
 	}
+	done := map[*section]bool{nil: true, s: true, c.onlyBackend(s): true}
 	for _, r := range given {
 		to := cmp.Or(r.to, c.backend(r.line.Arg(1)))
-		if to == nil || to == s || to == c.onlyBackend(s) || to.http() || !c.hasServers(to) {
+		if done[to] || to.http() || !c.hasServers(to) {
 			continue
 		}
+		done[to] = true
 		for _, line := range to.named("tcp-request") {
 			if isVerdict(line) && line.Arg(2) != "accept" {
 				c.account.Say(line, convert.Lost, "a pool cannot refuse clients, and this rule is not converted together with those of the frontend "+s.name+

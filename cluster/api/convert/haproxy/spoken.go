@@ -155,6 +155,9 @@ func (c *converter) divide(s *section, l *convert.Listener, b bind, rules []divi
 func (c *converter) handOnTLS(s *section, l *convert.Listener, b bind) string {
 	secure := c.twin(s, l, b, "tls")
 	secure.Protocol, secure.Pool, secure.ServerNames, secure.Timeouts = registry.ProtocolTLS, l.Pool, l.ServerNames, l.Timeouts
+	if secure.Pool == "" && len(secure.ServerNames) == 0 { // No backend takes these clients.
+		secure.Pool = c.pool(s.closed(), false, b.port).Name
+	}
 	l.Protocol, l.ServerNames = registry.ProtocolTCP, nil
 	return secure.Name
 }
