@@ -8,7 +8,7 @@ import (
 
 // members finds the servers of a pool without a search, since a backend can have thousands.
 type members struct {
-	ways  map[approach]int          // It has the index of each server that a line of the pool's own backend has added.
+	ways  map[approach]int // It has the index of each server that a line of the pool's own backend has added.
 	names convert.Names
 }
 
