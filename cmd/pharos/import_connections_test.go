@@ -51,6 +51,8 @@ func TestConnectionRoutesDoTheSame(t *testing.T) {
 		wait + "\nuse_backend a if { req.ssl_hello_type 1 }\nuse_backend b if" + office,
 		wait + "\nuse_backend a if { req.ssl_hello_type 1 }" + office + "\ndefault_backend b",
 		wait + "\nuse_backend a if !{ req.ssl_hello_type 1 }" + office + "\ndefault_backend b",
+		wait + "\nuse_backend a if { req.ssl_hello_type 1 }",
+		wait + "\nuse_backend a if !HTTP",
 		wait + "\nuse_backend staff if { req.ssl_sni api.example }\ndefault_backend b",
 		wait + "\nuse_backend b if { req.ssl_sni api.example }\ndefault_backend staff",
 		wait + "\nuse_backend a if { req.ssl_sni -m beg api }\ndefault_backend nobody",

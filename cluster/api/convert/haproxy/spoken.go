@@ -121,6 +121,10 @@ func (c *converter) divide(s *section, l *convert.Listener, b bind, rules []divi
 	elsewhere, at := find(others)
 	web, from := find(asks)
 	c.checkOthers(s, rules, rest, main, elsewhere)
+	none := s.closed()
+	if l.Protocol == registry.ProtocolTCP && l.Pool != "" { // That pool would also get the clients that no backend takes.
+		elsewhere, web = cmp.Or(elsewhere, none), cmp.Or(web, none)
+	}
 	stays := func(to *section) bool {
 		_, secure := c.linkOf(to, b) // it leads to a frontend that refuses all but TLS
 		return to == nil || secure || to == main && l.Protocol == registry.ProtocolTCP
@@ -142,7 +146,11 @@ func (c *converter) divide(s *section, l *convert.Listener, b bind, rules []divi
 		o.TCP = c.beside(s, l, b, elsewhere, false)
 		c.keepBeside(at, l, "others.tcp")
 	}
-	if !stays(web) {
+	if web == none {
+		closing := c.twin(s, l, b, none.name)
+		closing.Protocol, closing.Routes = registry.ProtocolHTTP, []registry.Route{{Name: "close", Respond: &registry.Respond{Status: 403, Close: true}}}
+		o.HTTP = closing.Name
+	} else if !stays(web) {
 		o.HTTP = c.beside(s, l, b, web, true)
 		c.keepBeside(from, l, "others.http")
 	}
