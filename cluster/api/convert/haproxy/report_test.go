@@ -51,6 +51,8 @@ func TestARewriteWhoseRegexContainsTheTextOfItsCondition(t *testing.T) {
 // Current versions of HAProxy refuse these rules, so the comparison with them cannot show this.
 func TestAnOldRewriteKeepsItsMethods(t *testing.T) {
 	checkWays(t, []way{
+		{name: "a group with the blank", rules: `reqrep ^([^\ ]*\ )/a/(.*) \1/b/\2`, has: `rewrite: {path: "/b/$1"}`},
+		{name: "a group with the first slash", rules: `reqrep ^([^\ ]*\ /)a/(.*) \1b/\2`, has: `rewrite: {path: "/b/$1"}`},
 		{name: "two methods", rules: `reqrep ^(GET|POST)\ /a/(.*) \1\ /\2`, has: `methods: [GET, POST], pool: rest, rewrite: {path: "/$1"}`},
 		{name: "any letter case", rules: `reqirep ^(GET|PUT|HEAD)\ /a/(.*) \1\ /\2`, has: "methods: [GET, PUT, HEAD]", note: "only in the letter case"},
 	})

@@ -372,15 +372,16 @@ func fieldLine(regex, with string) (f fieldRule, ok bool) {
 // someMethods finds the methods with which a regex for the request line begins, as in ^(GET|POST) /old.
 var someMethods = convert.Pattern(`^\^\(([A-Z]+(?:\|[A-Z]+)*)\) `)
 
+// methodAndBlank finds a first group that has the blank after the method too, and perhaps the first slash. Its groups are
+// the text before the blank, and that slash.
+var methodAndBlank = convert.Pattern(`^(\^\((?:\[\^ :?\]|\.)\*) (/?)\)`)
+
 // requestLine takes the method from a regex for the whole request line, as reqrep has it, and from
 // the text that replaces it. What is left is about the path.
 func requestLine(regex, with string) (path, replaced string, ok bool) {
 	regex = strings.ReplaceAll(regex, "[/]?", "/?")
-	for _, method := range []string{`^([^ ]* /)`, `^([^ :]* /)`, `^(.* /)`} { // the group has the first slash, too
-		rest, found := strings.CutPrefix(regex, method)
-		if replaced, kept := strings.CutPrefix(with, `\1`); found && kept {
-			regex, with = strings.TrimSuffix(method, " /)")+") /"+rest, `\1 /`+replaced
-		}
+	if m := methodAndBlank().FindStringSubmatch(regex); m != nil && strings.HasPrefix(with, `\1`) {
+		regex, with = m[1]+") "+m[2]+regex[len(m[0]):], `\1 `+m[2]+with[len(`\1`):]
 	}
 	for _, method := range []string{`^([^\ :]*)\ `, `^([^ :]*) `, `^([^\ ]*)\ `, `^([^ ]*) `, `^(.*) `, `^([^\ :]*)\s`, `^([^ :]+) `} {
 		rest, found := strings.CutPrefix(regex, method)
