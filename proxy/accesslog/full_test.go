@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/pharos-lb/pharos/lab/priority"
 )
 
 // fullDisk is set for the process that has a mount namespace of its own.
@@ -65,11 +67,11 @@ func await(t *testing.T, what string, happened func() bool) {
 	t.Helper()
 	look := time.NewTicker(10 * time.Millisecond)
 	defer look.Stop()
-	for end := time.After(30 * time.Second); !happened(); {
+	for end := time.After(priority.Stretch(30 * time.Second)); !happened(); {
 		select {
 		case <-look.C:
 		case <-end:
-			t.Fatalf("it did not come to this: %s", what)
+			t.Fatalf("the test waited in vain for this: %s", what)
 		}
 	}
 }

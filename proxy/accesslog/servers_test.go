@@ -48,20 +48,22 @@ func start(t *testing.T, path string, args ...string) {
 	})
 }
 
+// rsyslogConfig takes TLS from OpenSSL. The driver for GnuTLS searches for a random prime number at each start, which takes
+// up to seconds of processor time.
 const rsyslogConfig = `
 global(workDirectory="DIR" defaultNetstreamDriverCAFile="DIR/ca.pem" defaultNetstreamDriverCertFile="DIR/ca.pem" defaultNetstreamDriverKeyFile="DIR/key.pem")
 module(load="imuxsock" SysSock.Use="off")
 input(type="imuxsock" Socket="DIR/local")
 module(load="imptcp")
 input(type="imptcp" address="127.0.0.1" port="0" listenPortFileName="DIR/tcp")
-module(load="imtcp" StreamDriver.Name="gtls" StreamDriver.Mode="1" StreamDriver.AuthMode="anon")
+module(load="imtcp" StreamDriver.Name="ossl" StreamDriver.Mode="1" StreamDriver.AuthMode="anon")
 input(type="imtcp" address="127.0.0.1" port="0" listenPortFileName="DIR/tls")
 template(name="all" type="string" string="%inputname% %pri-text% %app-name% %procid% %msg%\n")
 action(type="omfile" file="DIR/messages" template="all")
 `
 
 func TestRsyslogReadsTheLog(t *testing.T) {
-	rsyslogd := program(t, "rsyslogd", "rsyslog rsyslog-gnutls")
+	rsyslogd := program(t, "rsyslogd", "rsyslog rsyslog-openssl")
 	modules, _ := filepath.Glob(filepath.Join(filepath.Dir(rsyslogd), "../lib/*/rsyslog"))
 	_, ca := certificate(t)
 	dir := filepath.Dir(ca)
@@ -71,12 +73,18 @@ func TestRsyslogReadsTheLog(t *testing.T) {
 	}
 	start(t, rsyslogd, "-n", "-iNONE", "-f", config, "-M", strings.Join(modules, ":"))
 	port := func(of string) string {
-		var number []byte
+		var address string
 		await(t, "rsyslog listens for "+of, func() bool {
-			number, _ = os.ReadFile(filepath.Join(dir, of))
-			return len(number) > 0
+			number, _ := os.ReadFile(filepath.Join(dir, of))
+			if len(number) == 0 {
+				return false
+			}
+			// rsyslog writes the file before it listens.
+			address = net.JoinHostPort("127.0.0.1", strings.TrimSpace(string(number)))
+			c, err := net.Dial("tcp", address)
+			return err == nil && c.Close() == nil
 		})
-		return net.JoinHostPort("127.0.0.1", strings.TrimSpace(string(number)))
+		return address
 	}
 	for input, to := range map[string]Syslog{
 		"imuxsock": {Network: "unixgram", Address: filepath.Join(dir, "local"), Local: true},
@@ -88,19 +96,19 @@ func TestRsyslogReadsTheLog(t *testing.T) {
 		l.AddSyslog(to)
 		end := run(t, l)
 		add(l, "/"+input, `/"b\`)
-		end()
 		for _, target := range []string{`/` + input, `/\"b\\`} {
-			before, after := fmt.Sprintf("\n%s local1.info pharos %d ", input, os.Getpid()), `"target":"`+target+`"`
+			before, after := fmt.Sprintf("%s local1.info pharos %d ", input, os.Getpid()), `"target":"`+target+`"`
 			await(t, input+" has "+target, func() bool {
 				text, _ := os.ReadFile(filepath.Join(dir, "messages"))
-				for _, line := range bytes.SplitAfter(append([]byte("\n"), text...), []byte("}\n")) {
-					if line = append([]byte("\n"), bytes.TrimLeft(line, "\n")...); bytes.HasPrefix(line, []byte(before)) && bytes.Contains(line, []byte(after)) {
+				for line := range strings.Lines(string(text)) {
+					if strings.HasPrefix(line, before) && strings.Contains(line, after) && strings.HasSuffix(line, "}\n") {
 						return true
 					}
 				}
 				return false
 			})
 		}
+		end() // A log that ends gives its server only a second, so it must not end before the lines have arrived.
 	}
 }
 
@@ -132,9 +140,8 @@ func TestJournaldReadsTheLog(t *testing.T) {
 	await(t, "journald listens", func() bool { _, err := os.Stat(journaldSocket); return err == nil })
 	l := only(t)
 	l.AddJournald()
-	end := run(t, l)
+	defer run(t, l)()
 	add(l, "/a", "/b\n")
-	end()
 	await(t, "the journal finds a line by its field", func() bool {
 		out, _ := exec.Command("journalctl", "-D", "/run/log/journal", "-o", "json", "PHAROS_STATUS=200", "PHAROS_TARGET=/a").Output()
 		var entry map[string]any

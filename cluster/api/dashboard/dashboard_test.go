@@ -14,9 +14,11 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/pharos-lb/pharos/lab/browser"
+	"github.com/pharos-lb/pharos/lab/priority"
 )
 
-const patience = time.Minute // for a browser on a busy machine
+// patience limits each step of the browser.
+var patience = priority.Stretch(time.Minute)
 
 type (
 	object = map[string]any

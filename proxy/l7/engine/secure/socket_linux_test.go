@@ -21,13 +21,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pharos-lb/pharos/lab/priority"
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
 	"github.com/pharos-lb/pharos/proxy/l7/engine/epoll"
 	"github.com/pharos-lb/pharos/proxy/l7/engine/socket"
 	"github.com/pharos-lb/pharos/proxy/proxytest"
 )
 
-const patience = 20 * time.Second
+// patience limits each wait, also those for the program openssl.
+var patience = priority.Stretch(20 * time.Second)
 
 // sockets are loops on epoll that accept TLS.
 type sockets struct {
