@@ -156,6 +156,12 @@ frontend bytes
  tcp-request content reject unless { req.payload(0,3) -m str SSH RDP }
  use_backend one if { req.payload(0,3) -m str SSH }
  default_backend two
+frontend methods
+ bind :1022
+ tcp-request inspect-delay 20s
+ tcp-request content accept if { req.len gt 4 }
+ use_backend one if { req.payload(0,3) -m str GET } || { req.payload(0,5) -m str SSH-1 }
+ default_backend two
 frontend silent
  bind :1008
  tcp-request inspect-delay 50ms
@@ -343,6 +349,10 @@ func TestFirstBytesChooseAsInHAProxy(t *testing.T) {
 		{port: 1021, says: "RDP 1\n", want: "two"},
 		{port: 1021, says: get("/")},
 		{port: 1021, says: "SS", ends: true},
+		{port: 1022, says: get("/"), want: "one"},
+		{port: 1022, says: strings.Replace(get("/"), "GET", "PUT", 1), want: "two"},
+		{port: 1022, says: "SSH-1.5-a\n", want: "one"},
+		{port: 1022, says: "SSH-2.0-a\n", want: "two"},
 		{port: 1008, want: "greeter"},
 	} {
 		for address, header := range map[string]string{

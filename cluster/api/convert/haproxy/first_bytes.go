@@ -62,7 +62,7 @@ func (c *converter) planFirstBytes(s *section, l *convert.Listener, b bind) *fir
 	}
 	rules = append(rules, rest)
 	// A backend for HTTP would lose its own rules, which may refuse more than these guards do.
-	forHTTP := slices.ContainsFunc(rules, func(r dividing) bool { return r.to != nil && r.to.http() })
+	forHTTP := slices.ContainsFunc(rules, leadsToHTTP)
 	if refusals, guards := c.refusalsByBytes(s); guards != nil && base.wait > 0 && !forHTTP {
 		guarded := base
 		guarded.guards = guards
@@ -75,6 +75,8 @@ func (c *converter) planFirstBytes(s *section, l *convert.Listener, b bind) *fir
 	}
 	return base.with(c, l, b, c.bySigns(rules))
 }
+
+func leadsToHTTP(r dividing) bool { return r.to != nil && r.to.http() }
 
 // refusalsByBytes returns rules without a backend for the clients that a frontend refuses, and the lines that they stand for. It
 // returns none unless these ask for literal bytes or for versions of TLS. Other rules on protocols are left to the method
@@ -118,6 +120,7 @@ func (p firstBytes) with(c *converter, l *convert.Listener, b bind, rules []divi
 	}
 	served := convert.ServerNames{}
 	needed, count, likeTLS := b.tls || p.guards != nil, 0, false
+	forHTTP := slices.ContainsFunc(rules, leadsToHTTP)
 	unspoken := false // There may be no rule left, where the listener agrees on none of the protocols.
 	for _, r := range rules[:len(rules)-1] {
 		when, _ := r.when.with(talks, yes) // A client that matches any first bytes has sent something.
@@ -142,13 +145,18 @@ func (p firstBytes) with(c *converter, l *convert.Listener, b bind, rules []divi
 		case !ok || linked:
 			return nil
 		}
+		var literals []string
 		for _, sign := range signs {
 			count++
 			for _, digits := range sign.Hex {
-				_, err := spoken([]string{digits}, true)
-				needed = needed || err != nil || sign.Offset > 0
+				literals = append(literals, digits)
+				needed = needed || sign.Offset > 0
 				likeTLS = likeTLS || sign.Offset > 0 || strings.HasPrefix(digits, "16")
 			}
+		}
+		if len(literals) > 0 {
+			protocol, err := spoken(literals, true)
+			needed = needed || err != nil || !forHTTP && protocol.has(isForSomeClients)
 		}
 		// others would have a listener read the requests for a backend that gets bytes.
 		needed = needed || mentions(when, path, headed, agreed) || mentions(when, asks) && r.to != nil && !r.to.http()

@@ -8,6 +8,7 @@ func TestOpeningsThatAreLost(t *testing.T) {
 		waits    = " tcp-request inspect-delay 5s\n tcp-request content accept if { req.payload(0,1) -m found }\n"
 		desktops = " use_backend a if { req.payload(0,1) -m bin 03 }\n"
 		other    = "all rules match literal bytes"
+		some     = "only some clients of a protocol"
 	)
 	for _, tt := range []struct{ name, rules, has, lost string }{
 		{"it waits", waits + desktops, "first_bytes", ""},
@@ -42,12 +43,27 @@ func TestOpeningsThatAreLost(t *testing.T) {
 		{"a field or bytes without waiting", " use_backend a if { hdr(a) b } || { req.ssl_hello_type 1 }\n", "", "the listener's others setting distinguishes clients only by protocol"},
 		{"a protocol where no TLS ends", " use_backend a if { ssl_fc_alpn h2 }\n", "pool: b", ""},
 		{"a protocol that is not there", " use_backend a unless { ssl_fc_alpn h2 }\n", "", "ssl_fc_alpn"},
+		{"a method", waits + " use_backend a if { req.payload(0,3) -m str GET }\n", `hex: ["474554"]`, ""},
+		{"an old version of SSH", waits + " use_backend a if { req.payload(0,5) -m str SSH-1 }\n", `hex: ["5353482d31"]`, ""},
+		{"both versions of SSH without waiting", " use_backend a if { req.payload(0,5) -m str SSH-1 SSH-2 }\n", "others:", ""},
+		{"a regex for SSH", waits + ` use_backend a if { req.payload(0,7) -m reg ^SSH-2\.0 }` + "\n", "others:", ""},
+		{"a regex for a method", waits + " use_backend a if { req.payload(0,3) -m reg ^GET }\n", "", some},
+		{"a method without waiting", " use_backend a if { req.payload(0,3) -m str GET }\n", "", some},
+		{"a method or a network guards the port", " tcp-request inspect-delay 5s\n tcp-request content reject unless { req.payload(0,3) -m str GET } || { src 10.0.0.0/8 }\n", "", some},
+		{"an old version of TLS is refused in a network", " tcp-request inspect-delay 5s\n tcp-request content reject if { req.payload(0,3) -m bin 160300 } { src 10.0.0.0/8 }\n", "", some},
 		{"a time that today's HAProxy refuses", " timeout client 5000000000000ms\n", "idle: ", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			checkConversion(t, "frontend f\n bind :443\n"+tt.rules+" default_backend b\nbackend a\n server s 192.0.2.1:1\nbackend b\n server s 192.0.2.2:1\n", tt.has, tt.lost)
 		})
 	}
+}
+
+// All requests once went to the backend of the first rule, and the report named no loss.
+func TestMethodsInBytesBeforeBackendsForHTTPAreLost(t *testing.T) {
+	checkConversion(t, "frontend f\nbind :80\ntcp-request inspect-delay 5s\ntcp-request content accept if HTTP\n"+
+		"use_backend a if { req.payload(0,3) -m str GET }\ndefault_backend b\n"+
+		"backend a\nmode http\nserver s 192.0.2.1:1\nbackend b\nmode http\nserver s 192.0.2.2:1\n", "", "only some clients of a protocol")
 }
 
 // The other rules were once lost together with this one.

@@ -24,8 +24,10 @@ func (c *converter) sources(s *section, l *convert.Listener, b bind, done ...*di
 		e.rules[o] = map[string][]admission{}
 	}
 	c.expectProxy(s, l)
+	c.checkLiterals(s, e.openers, done)
 	c.admissions(s, l, b, e, done)
 	if to := c.onlyBackend(s); to != nil && !l.Protocol.HTTP() && to.last("tcp-request", "content") != nil {
+		c.checkLiterals(to, e.openers, done)
 		c.admissions(to, l, b, e, done)
 	}
 	if b.tls { // Each listener that gets clients from this one gets all kinds of them.

@@ -20,9 +20,20 @@ const noProtocol = unable("conditions on the first bytes are converted only for 
 
 const onlyByProtocol = "the listener's others setting distinguishes clients only by protocol: use first_bytes or routes"
 
+// usualOpenings has the bytes with which nearly all clients of TLS and of SSH begin. Requests have no such bytes.
+var usualOpenings = map[subject]string{hello: "\x16\x03\x01", others: "SSH-2.0-"}
+
+// someClients begins the name of an atom that stands for a protocol, although only some of its clients send the bytes.
+const someClients = "some "
+
+func isForSomeClients(a *atom) bool {
+	return (a.on == hello || a.on == asks || a.on == others) && strings.HasPrefix(a.name, someClients)
+}
+
 // spoken makes a condition on the first bytes of a client one on its protocol.
 func spoken(values []string, binary bool) (*formula, error) {
-	var any []*formula
+	var protocols []subject
+	texts := map[subject][]string{}
 	for _, v := range values {
 		if binary {
 			bytes, err := hex.DecodeString(v)
@@ -43,12 +54,44 @@ func spoken(values []string, binary bool) (*formula, error) {
 		case !strings.HasPrefix(v, "SSH"):
 			return nil, noProtocol
 		}
-		any = append(any, newAtom(atom{on: on, name: string(payload)})) // the name tells it from a test of the protocol itself
+		if texts[on] == nil {
+			protocols = append(protocols, on)
+		}
+		texts[on] = append(texts[on], strings.ReplaceAll(v, `\.`, "."))
 	}
-	if len(any) == 0 {
+	if len(protocols) == 0 {
 		return nil, unable("the bytes to match are missing")
 	}
+	var any []*formula
+	for _, on := range protocols {
+		name := string(payload) // The name tells the atom from a test of the protocol itself.
+		if !slices.ContainsFunc(texts[on], func(v string) bool { return strings.HasPrefix(usualOpenings[on], v) }) {
+			name = fmt.Sprintf("%s%q", someClients, texts[on])
+		}
+		any = append(any, newAtom(atom{on: on, name: name}))
+	}
 	return join(or, any...), nil
+}
+
+// checkLiterals reports the rules of a section that choose or refuse only some clients of a protocol by their bytes, such as
+// GET or SSH-1. The listener applies them to all clients of that protocol. done are the lines that first_bytes stands for.
+func (c *converter) checkLiterals(s *section, openers []opener, done []*directive.Directive) {
+	if !slices.ContainsFunc(s.lines(), func(d *directive.Directive) bool {
+		return slices.ContainsFunc(d.Words, func(word string) bool { return strings.Contains(word, string(payload)) })
+	}) {
+		return
+	}
+	refuses := refusesContent(s)
+	for _, line := range s.lines() {
+		if line.Words[0] != "use_backend" && (!refuses || !isVerdict(line)) || slices.Contains(done, line) {
+			continue
+		}
+		if _, when, err := c.condition(s, line.Args()); err == nil && when.has(func(a *atom) bool {
+			return isForSomeClients(a) && slices.ContainsFunc(openers, func(o opener) bool { return o.protocol == a.on })
+		}) {
+			c.account.Say(line, convert.Lost, "only some clients of a protocol send these bytes, but the listener applies the rule to all of them: use first_bytes, or routes with methods")
+		}
+	}
 }
 
 // ofBytes makes a condition on how many bytes a client has sent at first. A small number only tells whether it has sent any.

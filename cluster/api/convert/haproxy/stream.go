@@ -27,7 +27,7 @@ func (c *converter) stream(s *section, l *convert.Listener, b bind) {
 	var first *firstBytes
 	if !sorted {
 		if first = c.planFirstBytes(s, l, b); first != nil {
-			guards = first.guards
+			guards = slices.Concat(first.guards, s.named("use_backend"))
 		}
 	}
 	e := c.sources(s, l, b, guards...)
