@@ -93,8 +93,16 @@ func rowsOf(servers []*pharosv1.Server) (rows []database.Server, without []strin
 			rows = append(rows, row)
 		}
 	}
-	slices.SortFunc(rows, database.Compare)
-	return rows, without
+	slices.SortStableFunc(rows, database.Compare)
+	merged := rows[:0]
+	for _, row := range rows { // Two servers of a pool can have one address, and the table has one row for them.
+		if last := len(merged) - 1; last >= 0 && database.Compare(merged[last], row) == 0 {
+			merged[last] = database.Better(merged[last], row)
+		} else {
+			merged = append(merged, row)
+		}
+	}
+	return merged, without
 }
 
 // seenAt returns what a node says of each address of a server.
