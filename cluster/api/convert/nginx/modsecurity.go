@@ -35,7 +35,7 @@ func (s *site) firewall(at *scope) *registry.WAF {
 	}
 	w, known := s.firewalls[key]
 	if !known {
-		rules := &secRules{converter: s.converter, open: map[string]bool{}, settings: map[string]string{}}
+		rules := &secRules{converter: s.converter, open: map[string]bool{}, settings: map[string]string{}, ids: map[int]bool{}}
 		for _, d := range sources {
 			rules.readSource(d)
 		}

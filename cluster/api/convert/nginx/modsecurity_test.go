@@ -52,3 +52,41 @@ func TestModSecurityBecomesAWAF(t *testing.T) {
 		{name: "a file includes itself", server: "modsecurity on; modsecurity_rules_file modsecurity/endless.conf;" + root, lost: "includes itself"},
 	})
 }
+
+func TestAStatementThatTheEngineRefusesIsLostAtItsLine(t *testing.T) {
+	const good = `SecRule ARGS:good "@rx ^\xff+" "id:1,deny"`
+	second := func(text string) string {
+		return "modsecurity on; modsecurity_rules '" + good + "\n" + text + "'; location / {" + withPass + "}"
+	}
+	var all []conversion
+	for name, text := range map[string]string{
+		"a back-reference":                 `SecRule ARGS:bad "@rx (a)\1" "id:2,deny"`,
+		"a possessive repetition":          `SecRule ARGS:bad "a++" "id:2,deny"`,
+		"an unknown operator":              `SecRule ARGS:bad "@verifyCPF a" "id:2,deny"`,
+		"an unknown action":                `SecRule ARGS:bad a "id:2,deny,xmlns:a=b"`,
+		"an unknown transformation":        `SecRule ARGS:bad a "id:2,deny,t:sqlHexDecode"`,
+		"an unknown variable":              `SecRule ARGS:bad|MODSEC_BUILD a "id:2,deny"`,
+		"an id that is taken":              `SecRule ARGS:bad a "id:1,deny"`,
+		"an id of the waf's settings":      `SecRule ARGS:bad a "id:990000000,deny"`,
+		"a chain without an end":           `SecRule ARGS:bad a "id:2,deny,chain"`,
+		"a chain that ends in a marker":    `SecRule ARGS:bad a "id:2,deny,chain"` + "\nSecMarker a",
+		"a removal without an id":          `SecRuleRemoveById bad`,
+		"an update of a missing rule":      `SecRuleUpdateTargetById 5 "!ARGS:bad"`,
+		"an update of a rule of version 3": `SecRuleUpdateTargetById 910100 "!ARGS:bad"`,
+		"an update of an unknown variable": `SecRuleUpdateTargetByTag attack-sqli "!NONE:bad"`,
+		"an update with an unknown action": `SecRuleUpdateActionById 942100-942199 "bad"`,
+		"an update by a message":           `SecRuleUpdateTargetByMsg a "!ARGS:bad"`,
+	} {
+		kept := "rules: |\n        " + good + "\n        " + withoutCore
+		all = append(all, conversion{name: name, server: second(text), want: []string{kept}, lost: "f:2: "})
+	}
+	checkConversions(t, append(all,
+		conversion{name: "arguments without quotes", server: second("SecRule ARGS:a b id:2,deny"), want: []string{`SecRule ARGS:a "b" "id:2,deny"`}},
+		conversion{name: "an update of the core rule set", server: second(`SecRuleUpdateTargetById 942100 "!ARGS:a"`), want: []string{"ById 942100"}},
+		conversion{name: "an update before its rule", server: second("SecRuleUpdateActionById 2 pass\nSecAction id:2,deny"), want: []string{"ById 2 pass"}},
+		conversion{
+			name: "an update of a removed rule", server: second("SecRuleRemoveById 1\nSecRuleUpdateActionById 1 pass"),
+			want: []string{"ById 1 pass\n        SecRuleRemoveById 1\n"},
+		},
+	))
+}

@@ -45,6 +45,7 @@ type converter struct {
 	followed           map[*directive.Directive]bool   // Routes implement these error_page directives.
 	late               map[*directive.Directive]string // A converted directive gets this note after all its other notes.
 	firewalls          map[string]*registry.WAF        // The key has the directives of ModSecurity that apply.
+	secFaults          map[string]string               // It has the results of compileFault.
 	remarks            remarks
 	defined            *definitions
 	compiled           map[spelled]func() (*expression, error)    // It has the results of expression.
@@ -77,6 +78,7 @@ func Read(draft *convert.Draft, file convert.Source) (err error) {
 	c := &converter{Account: account, draft: draft, pathOf: p.path, certificates: map[string]string{}, followed: map[*directive.Directive]bool{}, budget: maxRoutes}
 	c.loopback, c.earlier = map[*convert.Listener]*directive.Directive{}, draft.Pools
 	c.late, c.firewalls = map[*directive.Directive]string{}, map[string]*registry.WAF{}
+	c.secFaults = map[string]string{}
 	c.defined = &definitions{names: map[string]bool{}, unread: p.unread}
 	c.defined.add(all)
 	main := &directive.Directive{Block: all}

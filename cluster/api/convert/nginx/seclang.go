@@ -33,6 +33,10 @@ type secRules struct {
 	settings map[string]string    // The names and the values are in lower case.
 	waf      registry.WAF
 	own      strings.Builder
+	ids      map[int]bool // These rules are in own.
+	updates  []update
+	removals strings.Builder
+	size     int  // It counts the bytes of own, updates and removals.
 	core     bool // The core rule set is included.
 	partly   bool // Some files cannot be read.
 }
@@ -48,6 +52,9 @@ var (
 	ruleID   = convert.Pattern(`\bid:\s*'?(\d+)`)
 	// lastArgument finds the actions of a rule, which can have quotes behind a backslash.
 	lastArgument = convert.Pattern(`\s("(?:[^"\\]|\\.)*"|\S+)$`)
+	// bareOperator and bareActions find arguments without quotes. ModSecurity accepts these, and the engine of a waf does not.
+	bareOperator = convert.Pattern(`(?im)^(SecRule +[^\s"]+ +)([^\s"]+)( |$)`)
+	bareActions  = convert.Pattern(`(?im)^(SecRule +\S+ +"(?:[^"\\\n]|\\.)*" +)([^\s"]+)$`)
 	// recommended finds the rules of ModSecurity's own file and the version of the core rule set, which Pharos has built in.
 	recommended = convert.Pattern(`(?i)^SecAction\s.*crs_setup_version|^SecRule\s+"?(?:REQUEST_HEADERS:Content-Type\s+"\S*(?:xml|json)\S*"\s.*requestBodyProcessor|REQBODY_ERROR|MULTIPART_|TX:/\^MSC_|&ARGS\s+"@ge 1000")`)
 	// coreFile finds the files of the core rule set, except the two that are meant for the operator's exclusions.
@@ -84,7 +91,7 @@ func statementsOf(text string) (all []statement) {
 		}
 		link.Reset()
 	}
-	if one.Len() > 0 { // The check of the rules names this chain without an end.
+	if one.Len() > 0 { // ruleFault names this chain without an end.
 		all = append(all, statement{strings.TrimSpace(one.String()), begin})
 	}
 	return all
@@ -160,14 +167,15 @@ func (r *secRules) read(file, text string, before int) {
 	r.draft.Spend(r.source.At, len(text)/200)
 	for _, one := range statementsOf(text) {
 		r.draft.Spend(r.source.At, 4+len(one.text)/2) // Several regexes read each statement.
-		if why := r.convert(file, one.text); why != "" {
-			r.losses = append(r.losses, fmt.Sprintf("%s:%d: %s", file, before+one.line, why))
+		where := fmt.Sprintf("%s:%d", file, before+one.line)
+		if why := r.convert(file, where, one.text); why != "" {
+			r.losses = append(r.losses, where+": "+why)
 		}
 	}
 }
 
 // convert converts one statement. If that is not possible, it says why.
-func (r *secRules) convert(file, text string) (why string) {
+func (r *secRules) convert(file, where, text string) (why string) {
 	words := strings.Fields(text)
 	if len(words) == 0 {
 		return ""
@@ -190,9 +198,21 @@ func (r *secRules) convert(file, text string) (why string) {
 		}
 	case "secrule", "secaction":
 		return r.rule(text)
-	case "secmarker", "secruleremovebyid", "secruleremovebytag", "secruleremovebymsg", "secruleupdatetargetbyid", "secruleupdatetargetbytag",
-		"secruleupdatetargetbymsg", "secruleupdateactionbyid":
-		return r.keep(text)
+	case "secmarker", "secruleremovebyid", "secruleremovebytag", "secruleremovebymsg":
+		if why := r.compileFault(text); why != "" {
+			return leftOut(words[0], why)
+		}
+		if name == "secmarker" {
+			return r.keep(&r.own, text)
+		}
+		return r.keep(&r.removals, text)
+	case "secruleupdatetargetbymsg": // The engine accepts this, but does nothing.
+		return "Pharos cannot find rules by their message for an update: use SecRuleUpdateTargetById"
+	case "secruleupdatetargetbyid", "secruleupdatetargetbytag", "secruleupdateactionbyid":
+		if !r.hasRoom(text) {
+			return rulesTooLong
+		}
+		r.updates = append(r.updates, update{r.source, where, text})
 	default:
 		if !idleSetting().MatchString(name + " " + value) {
 			return words[0] + " has no equivalent in a waf"
@@ -201,13 +221,18 @@ func (r *secRules) convert(file, text string) (why string) {
 	return ""
 }
 
-// rule converts a SecRule or a SecAction.
-func (r *secRules) rule(text string) (why string) {
-	id := 0
+// idOf returns the id of a rule, or 0 if it has none.
+func idOf(text string) (id int) {
 	first, _, _ := strings.Cut(text, "\n")
 	if m := ruleID().FindStringSubmatch(lastArgument().FindString(strings.TrimSpace(first))); m != nil {
 		id, _ = strconv.Atoi(m[1])
 	}
+	return id
+}
+
+// rule converts a SecRule or a SecAction.
+func (r *secRules) rule(text string) (why string) {
+	id := idOf(text)
 	switch level := paranoia().FindStringSubmatch(text); {
 	case (id >= 200000 && id <= 200007 || id == 900990) && recommended().MatchString(text):
 		return ""
@@ -222,15 +247,35 @@ func (r *secRules) rule(text string) (why string) {
 			return fmt.Sprintf("the rule %d is left out, since rules cannot use %s", id, strings.TrimRight(found, ":."))
 		}
 	}
+	text = bareActions().ReplaceAllString(bareOperator().ReplaceAllString(text, `$1"$2"$3`), `$1"$2"`)
+	if !r.hasRoom(text) { // This comes first, so that a huge file is not compiled in vain.
+		return rulesTooLong
+	}
+	if why := r.ruleFault(id, text); why != "" {
+		return leftOut(fmt.Sprintf("the rule %d", id), why)
+	}
+	r.ids[id] = id != 0
 	r.waf.Responses = r.waf.Responses || forResponse().MatchString(text)
-	return r.keep(text)
+	r.own.WriteString(text + "\n")
+	return ""
 }
 
-func (r *secRules) keep(text string) (why string) {
-	if r.own.Len()+len(text)+len(withoutCore) >= maxRules {
-		return "the rules are too long for the document: put the rest into waf.rules_files"
+const rulesTooLong = "the rules are too long for the document: put the rest into waf.rules_files"
+
+// hasRoom reports whether a statement fits into waf.rules, and reserves its bytes if it does.
+func (r *secRules) hasRoom(text string) bool {
+	if r.size+len(text)+len(withoutCore) >= maxRules {
+		return false
 	}
-	r.own.WriteString(text + "\n")
+	r.size += len(text) + 1
+	return true
+}
+
+func (r *secRules) keep(to *strings.Builder, text string) (why string) {
+	if !r.hasRoom(text) {
+		return rulesTooLong
+	}
+	to.WriteString(text + "\n")
 	return ""
 }
 
@@ -254,6 +299,7 @@ func (r *secRules) finish(on *directive.Directive, longest int64) *registry.WAF 
 	default: // Without SecRuleEngine, ModSecurity refuses nothing.
 		w.Mode = registry.WAFDetect
 	}
+	r.writeChanges()
 	if r.core || r.partly {
 		notes = append(notes, "it uses all of its own copy of the core rule set, version 4, and runs your rules before that")
 	} else {
