@@ -58,6 +58,10 @@ func (s *site) orElse(at *scope, p place) bool {
 		}
 		s.fileHeaders(at, p, p.files)
 		p.failed = true
+		if to := d.Arg(len(d.Words) - 1); isPath(to) {
+			s.rewrittenAgain(d, to)
+			p = s.serverAgain(at, p, d, p.target)
+		}
 		s.goOn(at, server, p, d)
 		return true
 	}

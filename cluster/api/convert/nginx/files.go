@@ -103,6 +103,7 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 			if f.Fallback == "" && isPath(to) && !strings.HasSuffix(to, ".php") {
 				if s.checkFallback(at, s.server.find(to), to, page) {
 					f.Fallback, s.followed[page] = to, true
+					s.fileAgain(at, s.server.find(to).scope, p, page, to)
 				}
 				s.rewrittenAgain(page, to)
 				s.Say(page, convert.Converted, "")
@@ -126,7 +127,7 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 		s.differences(at, whereListed)
 	}
 	if d == root {
-		s.notFound(at, f, d)
+		s.notFound(at, p, f, d)
 	}
 	if len(f.Content) > 0 {
 		*f = registry.Files{Content: f.Content}
@@ -186,7 +187,7 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 }
 
 // notFound has a page of the directory sent for paths that have no file, if error_page names one.
-func (s *site) notFound(at *scope, f *registry.Files, root *directive.Directive) {
+func (s *site) notFound(at *scope, p place, f *registry.Files, root *directive.Directive) {
 	for _, d := range at.list("error_page") {
 		to := d.Arg(len(d.Words) - 1)
 		if f.Fallback != "" || f.NotFound != "" || !slices.Contains(d.Words, "404") || !isPath(to) || strings.HasSuffix(to, "/") || s.runsScript(to) {
@@ -197,6 +198,8 @@ func (s *site) notFound(at *scope, f *registry.Files, root *directive.Directive)
 			s.Say(d, convert.Converted, "")
 			if s.checkSubstitution(at, l.scope); s.checkFallback(at, l, to, d) {
 				f.NotFound = to
+				s.rewrittenAgain(d, to)
+				s.fileAgain(at, l.scope, p, d, to)
 			}
 		}
 	}

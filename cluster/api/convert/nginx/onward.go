@@ -60,6 +60,7 @@ func (s *site) checkFallback(at *scope, l *location, path string, d *directive.D
 	if l.Directive == at.Directive {
 		return true
 	}
+	s.draft.Spend(d.At, len(l.All("if")))
 	refuses := func(d *directive.Directive) bool {
 		return keepsClientsOut(d) || strings.Contains(strings.Join(d.Args(), " "), "$arg_")
 	}
@@ -76,17 +77,10 @@ func (s *site) checkFallback(at *scope, l *location, path string, d *directive.D
 	return true
 }
 
-// rewrittenAgain reports a try_files whose last path a rewrite or an if of the server concerns: nginx begins anew with that path.
+// rewrittenAgain reports a fallback whose path a rewrite of the server concerns: nginx begins anew with that path.
 func (s *site) rewrittenAgain(d *directive.Directive, path string) {
 	if isPath(path) && s.rewrites(s.server.Directive, path) {
 		s.Say(d, convert.Lost, "nginx applies the server block's rewrites to "+path+": use the rewritten path here")
-	}
-	s.draft.Spend(d.At, len(s.server.All("if")))
-	for _, step := range s.server.All("if") {
-		operator, text := testOfPath(step)
-		if plain, not := strings.CutPrefix(operator, "!"); isPath(path) && operator != "" && step.Has("return", "rewrite", "set") && (s.fixed(path, plain, text) == every) != not {
-			s.Say(d, convert.Lost, "nginx applies the server block's if to "+path+" too, but Pharos does not apply it to a fallback: write that answer here")
-		}
 	}
 }
 

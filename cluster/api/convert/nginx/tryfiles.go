@@ -125,12 +125,16 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 			s.Say(d, convert.Lost, "Pharos answers 404 for a missing file and cannot use another status")
 		}
 	case stays:
+		_, query, _ := strings.Cut(p.fallbackTarget(last), "?")
+		s.fileAgain(at, at, p, d, normalPath+"?"+query)
 	case server != nil:
 		target, _ := p.vars.text(last)
 		if server.own("proxy_pass") != nil && strings.Contains(target, "${path}") {
 			s.late[d] = "servers get the client's percent-encoding, while nginx encodes it a second time"
 		}
-		then = func(p place) { s.goOn(at, server.scope, p.at(ownQuery(target)).withoutGroupsOf(server), d) }
+		then = func(p place) {
+			s.goOn(at, server.scope, s.serverAgain(at, p, d, target).at(ownQuery(target)).withoutGroupsOf(server), d)
+		}
 	case strings.Contains(to, "$") && !strings.HasPrefix(to, "$uri"):
 		s.Say(d, convert.Lost, "the fallback cannot contain variables: write a route for each value of "+to+"; until then, these requests get 404")
 	case !isPath(to):
@@ -146,7 +150,7 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 			s.Say(d, convert.Lost, target+" has no equivalent in a path")
 			target = to
 		}
-		then = func(p place) { s.goOn(at, l.scope, p.at(ownQuery(target)), d) }
+		then = func(p place) { s.goOn(at, l.scope, s.serverAgain(at, p, d, target).at(ownQuery(target)), d) }
 	default:
 		if l.Directive != at.Directive && directoryOf(l.scope) != directoryOf(at) && (at.own("alias") == nil || !strings.HasPrefix(to, newLocationName(at.Directive).prefix)) {
 			s.Say(d, convert.Lost, to+" is in another directory: copy it into this one")
@@ -159,6 +163,7 @@ func (s *site) tryFiles(at *scope, p place, d *directive.Directive, asks bool) b
 			}
 			break
 		}
+		s.fileAgain(at, l.scope, p, d, p.fallbackTarget(last))
 		if strings.HasSuffix(to, "/") {
 			p.index = ""
 		} else if !files {
