@@ -36,7 +36,7 @@ func (s *site) cacheKey(at *scope, sent registry.HeaderEdit, to *registry.Cache)
 			s.draft.Spend(d.At, len(m.Block))
 			open = append(open, inputsOf(m)...)
 			note = "the cache key has the URL, and the input of a map in place of its result, so fewer requests share a response"
-		} else if s.settable[name] || s.answered["$"+name] || !addToKey(to, name) {
+		} else if s.settable[name] || s.answered["$"+name] || s.redefines(name) || !addToKey(to, name) {
 			s.Say(d, convert.Lost, "a cache key can have the URL, headers and cookies, but not $"+name+": set cache on the route, with key_headers or key_cookies; until then, nothing is cached")
 			return false
 		}

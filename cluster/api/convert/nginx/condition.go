@@ -134,6 +134,8 @@ func (s *site) compare(p place, name, operator, value string) ([]place, fate, st
 	}
 	if same := sameAs(now); same != "" {
 		name = same
+	} else if p.vars.mapped[name] || changed && isSent(name) && !isRewritable(name) {
+		return nil, uncertain, "routes cannot match on $" + name // Its name says nothing about its value.
 	} else if changed && isRewritable(name) {
 		return nil, uncertain, afterRewrite
 	}

@@ -61,7 +61,7 @@ func (s *site) gateway(at *scope, p place, r *registry.Route) bool {
 		case name == "REMOTE_USER" && value == remoteUser:
 			s.Say(d, convert.Converted, "servers get the name only where Pharos has checked its password")
 		case slices.Contains(usualParameters[name], value), f.sends(d), f == nil && name == "PATH_INFO" && samePath.Replace(value) == "$uri" && value != "$request_uri",
-			value == "$"+strings.ToLower(name) && strings.HasPrefix(name, "HTTP_") && !convert.IsFromProxies(fieldOf(name)):
+			value == "$"+strings.ToLower(name) && strings.HasPrefix(name, "HTTP_") && !convert.IsFromProxies(fieldOf(name)) && !s.redefines(value[1:]):
 			s.Say(d, convert.NotNeeded, "Pharos always sends this variable")
 		case f != nil && name == "PATH_TRANSLATED" && strings.HasSuffix(value, scriptName):
 			s.Say(d, convert.Converted, "Pharos sends the root with PATH_INFO here, and PHP-FPM replaces this variable anyway")

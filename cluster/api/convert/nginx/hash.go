@@ -24,7 +24,7 @@ func (c *converter) hash(p *convert.Pool, d *directive.Directive) {
 		return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(any, name) })
 	}
 	name := ""
-	if len(names) == 1 {
+	if len(names) == 1 && !c.redefines(names[0]) {
 		name = names[0]
 	}
 	switch {

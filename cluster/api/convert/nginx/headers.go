@@ -62,7 +62,7 @@ func (s *site) setHeader(p place, r *registry.Route, d *directive.Directive, low
 		return
 	}
 	read, settled := p.vars.set[strings.TrimPrefix(value, "$")] // A set may have changed it, or the field has another spelling.
-	if value == "$http_"+strings.ReplaceAll(lower, "-", "_") && (!settled || read == "${header."+lower+"}") {
+	if value == "$http_"+strings.ReplaceAll(lower, "-", "_") && (!settled && !s.ofMaps[value[1:]] || read == "${header."+lower+"}") {
 		if len(s.server.list("set_real_ip_from")) > 0 && !s.server.believesProxyHeader() {
 			s.Say(d, convert.NotNeeded, "Pharos trusts this header if it comes from trusted_sources")
 			return

@@ -39,6 +39,7 @@ type converter struct {
 	zones     map[string]*directive.Directive // It has limit_req_zone, limit_conn_zone and proxy_cache_path.
 	// answered has the variables of auth_request_set. settable has those of set, without the $.
 	answered, settable map[string]bool
+	ofMaps             map[string]bool                 // It has the keys of maps, without the $.
 	ofResponses        map[string]string               // It has the field that a map reads, by its variable: see findResponseMaps.
 	authPaths          map[string]bool                 // These are the arguments of auth_request.
 	certificates       map[string]string               // It has the names of certificates, by their files.
@@ -114,7 +115,7 @@ func Read(draft *convert.Draft, file convert.Source) (err error) {
 func (c *converter) context(block *directive.Directive) {
 	c.upstreams, c.maps, c.zones = map[string]*directive.Directive{}, map[string]*directive.Directive{}, map[string]*directive.Directive{}
 	c.pools, c.answered, c.settable = map[string]*pool{}, map[string]bool{}, map[string]bool{}
-	c.authPaths = map[string]bool{}
+	c.authPaths, c.ofMaps = map[string]bool{}, map[string]bool{}
 	c.findVariables(block)
 	for _, d := range block.Block {
 		switch d.Name() {
@@ -122,7 +123,8 @@ func (c *converter) context(block *directive.Directive) {
 			c.upstreams[strings.ToLower(d.Arg(1))] = d
 		case "map", "geo", "split_clients":
 			if len(d.Words) > 1 {
-				c.maps[d.Arg(len(d.Words)-1)] = d
+				variable := d.Arg(len(d.Words) - 1)
+				c.maps[variable], c.ofMaps[strings.TrimPrefix(variable, "$")] = d, true
 			}
 		case "limit_req_zone", "limit_conn_zone":
 			for _, word := range d.Args() {

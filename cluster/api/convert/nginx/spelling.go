@@ -115,7 +115,7 @@ func (s *site) unspelled(p place, texts ...string) string {
 	}
 	for _, text := range texts {
 		for _, one := range pieces(text) {
-			if _, set := p.vars.set[one.variable]; !set && s.hasSpellings(one.variable) && !isWrittenByProxies(one.variable) {
+			if _, set := p.vars.set[one.variable]; !set && !s.ofMaps[one.variable] && s.hasSpellings(one.variable) && !isWrittenByProxies(one.variable) {
 				return one.variable
 			}
 		}

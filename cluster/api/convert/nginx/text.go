@@ -65,6 +65,7 @@ type values struct {
 	emptyGroups  bool              // $1 to $9 are empty, unless set has them.
 	filters      bool              // Texts can have filters: see withFilters.
 	settable     map[string]bool   // These variables are empty until a set directive assigns them.
+	mapped       map[string]bool   // A map, geo or split_clients defines these variables, whatever their names begin with.
 	set          map[string]string // It has the values from set and from regex groups, in the syntax of Pharos.
 }
 
@@ -144,6 +145,9 @@ func (v *values) variable(name string) (text string, known bool) {
 	}
 	if v.settable[name] || v.emptyGroups && isGroup(name) {
 		return "", true // No set has been carried out, or no expression has matched.
+	}
+	if v.mapped[name] {
+		return "", false
 	}
 	if parameter, is := strings.CutPrefix(name, "arg_"); is {
 		if query, changed := v.set["args"]; changed {

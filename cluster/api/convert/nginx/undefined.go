@@ -79,3 +79,8 @@ func (c *converter) Say(d *directive.Directive, outcome convert.Outcome, note st
 	}
 	c.Account.Say(d, outcome, note)
 }
+
+// redefines reports whether a variable has the name of a header field, a cookie or a parameter, but gets its value from the files.
+func (c *converter) redefines(name string) bool {
+	return isSent(name) && c.defined.names[strings.ToLower(name)]
+}

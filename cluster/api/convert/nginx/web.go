@@ -154,7 +154,7 @@ func (s *site) serverRoutes(n named) {
 		v.root = &location{scope: v.scope}
 		s.locations(v.root)
 	}
-	p := place{hosts: n.hosts, vars: values{port: s.port, secure: s.secure, proxied: len(s.listener.AcceptProxy) > 0, settable: s.settable}, label: "root"}
+	p := place{hosts: n.hosts, vars: values{port: s.port, secure: s.secure, proxied: len(s.listener.AcceptProxy) > 0, settable: s.settable, mapped: s.ofMaps}, label: "root"}
 	p.vars.serverName, p.vars.realIP = v.firstName(), len(v.list("set_real_ip_from")) > 0
 	if n.regex != nil {
 		p.hostRegex = n.regex.whole
