@@ -53,6 +53,9 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 			}
 			if d.Arg(1) == "$args" {
 				p = s.setQuery(at, p, d)
+				if empty, possible := s.withEmptyQuery(p, d); possible {
+					s.flow(at, empty, rest, then)
+				}
 				continue
 			}
 			p.copiedGroup = p.copiedGroup || groupText().MatchString(d.Arg(2))

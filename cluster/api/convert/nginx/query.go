@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
@@ -102,6 +103,26 @@ func (s *site) setQuery(at *scope, p place, d *directive.Directive) place {
 	s.fromPath = append(s.fromPath, d)
 	return p.at(path + "?" + query)
 }
+
+// withEmptyQuery returns the part of a place whose new query has only empty variables, if there can be one. nginx sends no
+// question mark then, while a route leaves it out only before an empty ${query}.
+func (s *site) withEmptyQuery(p place, d *directive.Directive) (empty place, possible bool) {
+	path, query, _ := strings.Cut(p.target, "?")
+	if query == "" || strings.HasSuffix(query, "${query}") || !p.at("/"+query).rewritten().has("/") || neverEmpty().MatchString(query) {
+		return p, false
+	}
+	empty = p.at(path + "?")
+	text, ok := empty.beforeRouting(query)
+	if !ok || len(text) > allowed.WhenText || len(p.when)+2 > allowed.When || convert.NeedsResponse(text) || convert.UnfitText("header_value", text) != "" {
+		s.late[d] = "if the new query is empty, servers get a question mark at the end of the path"
+		return p, false
+	}
+	empty, _ = empty.meeting(registry.When{Text: text, Not: true})
+	return empty, true
+}
+
+// neverEmpty finds variables that have a value for each request.
+var neverEmpty = convert.Pattern(`\$\{(?:path|method|client\.)`)
 
 // fromQuery finds the query and its parameters in a text of Pharos.
 var fromQuery = convert.Pattern(`\$\{query[^}]*\}`)

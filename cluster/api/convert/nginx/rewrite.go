@@ -92,6 +92,11 @@ func (s *site) rewrite(at *scope, p *place, d *directive.Directive, rest []*dire
 	if flag == "last" {
 		rest = nil
 	}
+	if strings.Contains(target, "?") {
+		if empty, possible := s.withEmptyQuery(taken, d); possible {
+			s.flow(at, empty, rest, then)
+		}
+	}
 	s.flow(at, taken, rest, then)
 	return f == every
 }

@@ -109,7 +109,11 @@ func foldVariables(word string) string {
 // text returns a text of Pharos that means the same as one of nginx. In it, the character $ is $$, as in
 // a route that says variables: true. ok is false if a variable has no counterpart; then text is its name.
 func (v *values) text(s string) (text string, ok bool) {
-	s = strings.ReplaceAll(strings.ReplaceAll(s, "$is_args$args", "?$args"), "$is_args$query_string", "?$args")
+	marked := "?$args"
+	if query, changed := v.set["args"]; changed && query == "" {
+		marked = "${args}"
+	}
+	s = strings.ReplaceAll(strings.ReplaceAll(s, "$is_args$args", marked), "$is_args$query_string", marked)
 	var b strings.Builder
 	for _, p := range pieces(s) {
 		if p.variable == "" {
