@@ -82,6 +82,11 @@ func (s *site) condition(p place, d *directive.Directive) (taken []place, negate
 			return taken, negated != not, f, why
 		}
 		negated = not
+		if (name == "uri" || name == "document_uri") && operator != "=" && !not && returnsError(d) {
+			if e, err := s.expression(words[2], operator == "~*"); err == nil {
+				words[2] = s.withFinalLineFeed(e).text
+			}
+		}
 		taken, f, why = s.compareAnyVariable(p, d, name, operator, words[2])
 	default:
 		return nil, false, uncertain, "this is not a valid nginx condition"

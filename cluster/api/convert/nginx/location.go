@@ -60,7 +60,9 @@ func (s *site) locations(of *location) {
 				s.Say(d, convert.Lost, "Pharos uses RE2, which does not support this regex: "+shortError(err))
 				continue
 			}
-			l.regex = e
+			if l.regex = e; guards(l.scope) {
+				l.regex = s.withFinalLineFeed(e)
+			}
 			s.remarkLineFeed(d, path)
 			of.regexes = append(of.regexes, l)
 		default:

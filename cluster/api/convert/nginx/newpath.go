@@ -9,7 +9,6 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
-	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // This file is about new paths that belong to several locations. A condition computes the new path from the old one, and
@@ -104,7 +103,7 @@ func (s *site) byNewPath(p place, d *directive.Directive, now region) bool {
 		}
 		part := p
 		for _, pattern := range t.patterns {
-			part, _ = part.meeting(registry.When{Text: text, Regex: pattern})
+			part, _ = part.meeting(whenPath(text, pattern))
 		}
 		switch {
 		case t.path != "":

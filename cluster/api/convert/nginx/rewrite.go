@@ -243,6 +243,7 @@ func (s *site) relocate(p place) {
 		s.arrive(p, s.server.find(now.exact))
 		return
 	}
+	s.lineFeedAgain(p, d, now)
 	l := s.likelyLocation(p.target, now)
 	others := slices.Clone(s.server.root.inner)
 	slices.SortStableFunc(others, func(a, b *location) int { return cmp.Compare(len(b.prefix), len(a.prefix)) })

@@ -153,7 +153,7 @@ func (p place) route() registry.Route {
 // alsoMatching returns the part of a place whose paths match a further regex. A route has groups of only one regex, so
 // this one becomes a condition, and its groups are unknown.
 func (p place) alsoMatching(e *expression) place {
-	p.when = append(slices.Clip(p.when), registry.When{Text: decodedPath, Regex: e.whole})
+	p.when = append(slices.Clip(p.when), whenPath(decodedPath, e.whole))
 	names := e.names()
 	for name := range names {
 		names[name] = unknown

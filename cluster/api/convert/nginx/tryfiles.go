@@ -277,10 +277,7 @@ var asksWho = convert.Pattern(`\$\{?(cookie_|http_cookie|http_authorization|remo
 // keepsClientsOut reports whether such an if returns an error. If it asks who the client is, any status counts, since it may
 // redirect to a login.
 func keepsClientsOut(d *directive.Directive) bool {
-	return asksWho().MatchString(strings.Join(d.Args(), " ")) || slices.ContainsFunc(d.All("return"), func(answer *directive.Directive) bool {
-		_, err := number(answer.Arg(1), 400, 999)
-		return err == nil
-	})
+	return asksWho().MatchString(strings.Join(d.Args(), " ")) || returnsError(d)
 }
 
 // filesAlone adds the routes for the files of a place whose other requests get 404, which a route with files answers by itself.

@@ -242,7 +242,7 @@ listeners:
         pool: blog
         variables: true
         rewrite: {host: "blog:8080", reverse: true, request_headers: {set: {X-To: "${vip.address}"}}}
-      - {name: php-denied, path_regex: ".*\\.php", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: php-denied, path_regex: ".*\\.php\\n?", respond: {status: 403, body: "403 Forbidden\n"}}
       - name: in
         path_regex: "/inner/.*"
         pool: shop

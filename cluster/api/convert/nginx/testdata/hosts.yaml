@@ -34,7 +34,7 @@ listeners:
         respond: {status: 444, close: true}
       - name: orchard.example-php
         hosts: [orchard.example, "*.blog.orchard.example"]
-        path_regex: "/wp-content/plugins/.*\\.php"
+        path_regex: "/wp-content/plugins/.*\\.php\\n?"
         respond: {status: 403, body: "403 Forbidden\n"}
       - name: orchard.example-wp-content-plugins
         hosts: [orchard.example, "*.blog.orchard.example"]
@@ -50,7 +50,7 @@ listeners:
         pool: files
       - name: orchard.example-php-2
         hosts: [orchard.example, "*.blog.orchard.example"]
-        path_regex: ".*\\.php"
+        path_regex: ".*\\.php\\n?"
         respond: {status: 403, body: "403 Forbidden\n"}
       - {name: orchard.example-root, hosts: [orchard.example, "*.blog.orchard.example"], pool: blog}
       - name: cdn.example-a-b-c

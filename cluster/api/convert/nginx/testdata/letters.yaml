@@ -31,7 +31,7 @@ listeners:
       - {name: go, path_regex: "/go/.*[\u000D\n].*", respond: {status: 403, body: "403 Forbidden\n"}}
       - {name: go-2, path: /go/, pool: site, rewrite: {host: "site:8080", reverse: true}}
       - {name: ru-slash, path_exact: /ru, redirect: {path: /ru/, status: 301}}
-      - {name: utf8-ru-2, path_regex: "/ru/[\u0430-\u044F]{2}", respond: {status: 410, body: "410 Gone\n"}}
+      - {name: utf8-ru-2, path_regex: "/ru/[\u0430-\u044F]{2}\\n?", respond: {status: 410, body: "410 Gone\n"}}
       - {name: ru, path: /ru/, pool: site, rewrite: {host: "site:8080", reverse: true}}
       - {name: root, pool: site, rewrite: {host: "site:8080", reverse: true}}
 pools:

@@ -197,7 +197,7 @@ listeners:
     path_normalization: merge_slashes
     route_order: listed
     routes:
-      - {name: bak-denied, path_regex: ".*\\.bak", respond: {status: 403, body: "403 Forbidden\n"}}
+      - {name: bak-denied, path_regex: ".*\\.bak\\n?", respond: {status: 403, body: "403 Forbidden\n"}}
       - {name: keys-denied, path_regex: "/keys/.*", respond: {status: 403, body: "403 Forbidden\n"}}
       # Ask 8250: /staff /%73taff /a/../staff /staff%2fa /staff/%0a /a%0a.bak /keys/%0a /a
       - {name: staff-denied, path_regex: "/staff.*", respond: {status: 403, body: "403 Forbidden\n"}}

@@ -240,7 +240,7 @@ listeners:
       - name: well-known-denied
         path_regex: ".*/\\.(?:$|[^w]|w(?:$|[^e]|e(?:$|[^l]|l(?:$|[^l]|l(?:$|[^\\-]|\\-(?:$|[^k]|k(?:$|[^n]|n(?:$|[^o]|o(?:$|[^w]|w(?:$|[^n])))))))))).*"
         respond: {status: 403, body: "403 Forbidden\n"}
-      - {name: bak-old-sql, path_regex: "(?i).*?\\.(bak|old|sql)", respond: {status: 404, body: "404 Not Found\n"}}
+      - {name: bak-old-sql, path_regex: "(?i).*?\\.(bak|old|sql)\\n?", respond: {status: 404, body: "404 Not Found\n"}}
       - {name: root, files: {root: /srv/hidden}}
   - name: http-8114
     vip: vip-1
