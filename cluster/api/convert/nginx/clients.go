@@ -1,11 +1,13 @@
 package nginx
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 )
 
@@ -20,7 +22,7 @@ func (c *converter) clientsOf(l *convert.Listener, socket *socket) {
 			l.AcceptProxy = union(l.AcceptProxy, c.proxies(l, v, "clients in these networks must send a PROXY header, and other clients must not"))
 		}
 	}
-	if l.AcceptProxy == nil {
+	if l.AcceptProxy = c.fewerProxies(l, socket, l.AcceptProxy); l.AcceptProxy == nil {
 		l.AcceptProxy = convert.Everyone()
 	}
 }
@@ -34,22 +36,50 @@ func (v *server) believesProxyHeader() bool {
 func (c *converter) proxies(l *convert.Listener, v *server, note string) []netip.Prefix {
 	var all []netip.Prefix
 	for _, d := range v.list("set_real_ip_from") {
-		network, err := netip.ParsePrefix(d.Arg(1))
-		if a, notNetwork := netip.ParseAddr(d.Arg(1)); notNetwork == nil {
-			network, err = netip.PrefixFrom(a, a.BitLen()), nil
-		}
-		if d.Arg(1) == "unix:" && l.Socket.Socket() != "" {
-			network, err = netip.MustParsePrefix("127.0.0.1/32"), nil // A unix socket is converted like a loopback address.
-		}
+		network, err := proxyNetwork(l, d)
 		if err != nil {
 			c.Say(d, convert.Lost, "the value is not a valid network for the listener "+l.Name)
 			continue
 		}
 		c.Say(d, convert.Converted, note)
-		all = append(all, network.Masked())
+		all = append(all, network)
 	}
 	return all
 }
+
+// proxyNetwork returns the network of a set_real_ip_from.
+func proxyNetwork(l *convert.Listener, d *directive.Directive) (netip.Prefix, error) {
+	if a, err := netip.ParseAddr(d.Arg(1)); err == nil {
+		return netip.PrefixFrom(a, a.BitLen()), nil
+	}
+	if d.Arg(1) == "unix:" && l.Socket.Socket() != "" {
+		return netip.MustParsePrefix("127.0.0.1/32"), nil // A unix socket is converted like a loopback address.
+	}
+	network, err := netip.ParsePrefix(d.Arg(1))
+	return network.Masked(), err
+}
+
+// fewerProxies returns as many networks of proxies as a listener can have, and reports the lines of the others.
+func (c *converter) fewerProxies(l *convert.Listener, socket *socket, all []netip.Prefix) []netip.Prefix {
+	if len(all) <= allowed.Proxies {
+		return all
+	}
+	beyond := map[netip.Prefix]bool{}
+	for _, network := range all[allowed.Proxies:] {
+		beyond[network] = true
+	}
+	for _, v := range socket.servers {
+		for _, d := range v.list("set_real_ip_from") {
+			if network, _ := proxyNetwork(l, d); beyond[network] {
+				c.Say(d, convert.Lost, tooManyProxies)
+			}
+		}
+	}
+	return all[:allowed.Proxies]
+}
+
+var tooManyProxies = fmt.Sprintf("a listener can trust at most %d networks of proxies: join them into larger ones; "+
+	"until then, the proxies beyond that number count as clients", allowed.Proxies)
 
 func union(all, more []netip.Prefix) []netip.Prefix {
 	for _, network := range more {
@@ -116,7 +146,11 @@ func (s *site) trust(socket *socket) {
 		if s.loopback[l] != nil {
 			l.TrustedSources = union(l.TrustedSources, []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")})
 		}
+		if len(l.TrustedSources) > allowed.Proxies {
+			s.Say(d, convert.Lost, tooManyProxies)
+		}
 	}
+	l.TrustedSources = s.fewerProxies(l, socket, l.TrustedSources)
 }
 
 // private returns the networks in which a proxy in front of Pharos usually is (RFC 1918 and RFC 4193).
