@@ -48,7 +48,7 @@ func (c *converter) format(s *section, text string) (string, error) {
 	for {
 		before, after, found := strings.Cut(text, "%")
 		b.WriteString(escape(before))
-		if !found && c.at != nil && c.at.Words[0] == "http-request" && convert.NeedsResponse(b.String()) {
+		if !found && c.isForRequests() && convert.NeedsResponse(b.String()) {
 			return "", unable("Pharos applies rules for requests before it chooses the server: write a literal value, or use http-response")
 		}
 		if !found {
@@ -81,6 +81,9 @@ func (c *converter) format(s *section, text string) (string, error) {
 				end++
 			}
 			value, known := short[after[:end]]
+			if after[:end] == "b" && c.isForRequests() {
+				value = escape(s.head.Arg(1))
+			}
 			if !known {
 				return "", unable(fmt.Sprintf("%%%s has no equivalent route variable", after[:end]))
 			}
@@ -101,6 +104,10 @@ func (c *converter) format(s *section, text string) (string, error) {
 	}
 }
 
+// isForRequests reports whether the present line is an http-request. HAProxy's backend is then the section of that line, even
+// if that is a frontend.
+func (c *converter) isForRequests() bool { return c.at != nil && c.at.Words[0] == "http-request" }
+
 // closing returns the position of the bracket that closes the one with which a text begins.
 func closing(s string) int {
 	depth := 0
@@ -119,6 +126,9 @@ func closing(s string) int {
 
 // value returns the variable that stands for an expression, with filters if it needs some.
 func (c *converter) value(s *section, expression string) (string, error) {
+	if first, _, _ := strings.Cut(expression, ","); first == "be_name" && c.isForRequests() {
+		expression = "str(" + s.head.Arg(1) + ")" + expression[len(first):]
+	}
 	value, err := c.plainValue(s, expression)
 	if err == nil {
 		return value, nil
