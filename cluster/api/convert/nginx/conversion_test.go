@@ -243,7 +243,7 @@ func TestTheReportSaysHowANewQueryDiffers(t *testing.T) {
 func TestTheStatusOfAScriptForMissingFilesIsALoss(t *testing.T) {
 	const php, lost = ` location ~ \.php$ { fastcgi_pass 192.0.2.9:9000; }`, "clients get the status of the server in place of "
 	checkConversions(t, []conversion{
-		{name: "nginx keeps the status", server: "root /srv; error_page 404 /404.php;" + php, want: []string{"path: /404.php"}, lost: lost + "404"},
+		{name: "nginx keeps the status", server: "root /srv; error_page 404 /404.php;" + php, want: []string{`path: "/404.php?"`}, lost: lost + "404"},
 		{name: "nginx changes the status", server: "root /srv; error_page 404 =410 /404.php;" + php, lost: lost + "410"},
 		{
 			name: "only one file could be missing", note: "the client gets the server's status",

@@ -19,7 +19,7 @@ func (s *site) elsewhere(d *directive.Directive) *scope {
 	if named := s.server.namedLocation(to); named != nil && len(named.All(servers...)) > 0 {
 		return newScope(named, s.server.scope)
 	}
-	if !isPath(to) {
+	if to, _, _ = strings.Cut(to, "?"); !isPath(to) {
 		return nil
 	}
 	if l := s.server.find(to); l != nil && len(l.All(servers...)) > 0 {
@@ -49,18 +49,21 @@ func (s *site) orElse(at *scope, p place) bool {
 		s.Say(server.Directive, convert.Converted, "")
 		s.Say(root, convert.Converted, "the directory must exist on every node")
 		p = p.comesFrom(d)
-		if to := d.Arg(len(d.Words) - 1); isPath(to) {
-			p.target = strings.ReplaceAll(to, "$", "$$")
-		}
 		p.files = &registry.Files{Root: rootOf(root), Index: p.index, Endings: p.endings, First: p.first, FirstOnly: p.firstOnly}
 		if index := at.get("index"); index != nil && p.index == "" {
 			s.index(p.files, index)
 		}
 		s.fileHeaders(at, p, p.files)
 		p.failed = true
-		if to := d.Arg(len(d.Words) - 1); isPath(to) {
-			s.rewrittenAgain(d, to)
-			p = s.serverAgain(at, p, d, p.target)
+		if to := d.Arg(len(d.Words) - 1); !strings.HasPrefix(to, "@") {
+			path, _, _ := strings.Cut(to, "?")
+			s.rewrittenAgain(d, path)
+			target, ok := p.vars.text(to)
+			if !ok {
+				s.Say(d, convert.Lost, target+" has no equivalent in a path")
+				target = strings.ReplaceAll(to, "$", "$$")
+			}
+			p = s.serverAgain(at, p, d, target).at(ownQuery(target))
 		}
 		s.goOn(at, server, p, d)
 		return true
@@ -221,12 +224,12 @@ func (s *site) errorPools(at *scope, p place, r *registry.Route) {
 			continue
 		}
 		e := registry.ErrorPool{}
-		if isPath(to) {
+		if !strings.HasPrefix(to, "@") {
 			e.Path = to
 			if prefix := newLocationName(other.Directive).prefix; t.uri != "" {
 				e.Path = t.uri + strings.TrimPrefix(to, prefix)
 			}
-			if !isPath(e.Path) {
+			if !isPath(e.Path) || strings.Contains(to, "$") {
 				continue
 			}
 		}
