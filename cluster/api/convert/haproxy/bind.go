@@ -273,6 +273,9 @@ func (c *converter) bindTerms(l *convert.Listener, b bind) {
 	if name := last("interface"); name != "" && b.address == "" && !b.local {
 		c.account.Say(b.line, convert.Lost, "a listener serves every client that reaches its VIP, and cannot be restricted to the interface "+name+": list the client networks in allow")
 	}
+	if name := last("proto"); !slices.Contains([]string{"", "h1", "h2", "none"}, name) {
+		c.account.Say(b.line, convert.Lost, "a listener cannot speak the protocol "+name+": let clients use HTTP/1.1 or HTTP/2")
+	}
 	for _, one := range unbindable {
 		if args[one[0]] != nil {
 			c.account.Say(b.line, convert.Lost, one[1])

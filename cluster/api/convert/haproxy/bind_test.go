@@ -56,3 +56,10 @@ func TestFrontendsThatShareAPort(t *testing.T) {
 		})
 	}
 }
+
+// Such lines once counted as converted, although the document had HTTP/1.1 in their place.
+func TestAProtocolThatPharosLacksIsLost(t *testing.T) {
+	checkConversion(t, "listen a\nmode http\nbind :80 proto qmux\nserver s 192.0.2.1:80\n", "", "listener cannot speak the protocol qmux")
+	checkConversion(t, "listen a\nmode http\nbind :80\nserver s 192.0.2.1:80 proto qmux\n", "", "cannot speak the protocol qmux to servers")
+	checkConversion(t, "listen a\nmode http\nbind :80 proto h2\nserver s 192.0.2.1:80 proto h1\n", "", "")
+}

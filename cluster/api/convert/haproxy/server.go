@@ -168,6 +168,9 @@ func (o *settings) read(words []string) (lost string) {
 			o.proxy = ""
 		case "proto":
 			o.http2, o.fastCGI = value == "h2", value == "fcgi"
+			if !slices.Contains([]string{"h1", "h2", "fcgi", "none"}, value) {
+				note("Pharos cannot speak the protocol %s to servers: let them accept HTTP/1.1 or HTTP/2", value)
+			}
 		case "alpn":
 			if all := strings.Split(value, ","); len(all) > allowed.ServerALPN || slices.ContainsFunc(all, func(one string) bool { return registry.Unfit("alpn", one) != "" }) {
 				note("%q is not a list of protocols", value)
