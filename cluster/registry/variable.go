@@ -23,7 +23,7 @@ const (
 	VariablePort           Variable = "port"            // 443: the one in the request's Host, or that of the scheme
 	VariablePath           Variable = "path"            // /a%20b
 	VariableNormalizedPath Variable = "path.normalized" // /a/b for /a/./b, and with path_normalization: merge_slashes also for //a%2Fb
-	VariableDecodedPath    Variable = "path.decoded"    // /a/b for /%61/./b: the text that path_regex sees; use it in when, but not in a new path, where it loses its slashes
+	VariableDecodedPath    Variable = "path.decoded"    // /a/b for /%61/./b: the text that path_regex sees, with spaces in place of control characters other than tabs; use it in when, but not in a new path, where it loses its slashes
 	VariableQuery          Variable = "query"           // id=42&q=x, without the question mark
 	VariableParameter      Variable = "query.NAME"      // the first parameter of that name: with ${query.id}, 42
 	VariableHeader         Variable = "header.NAME"     // the first header field of that name in the request, as in ${header.User-Agent}
