@@ -111,6 +111,7 @@ type fakeFault struct {
 	afterPassing func()
 
 	injected, reverted int
+	over               *bool // Revert sets it for the last injection. The site's mu guards it.
 }
 
 const fakeNodes = 3
@@ -182,6 +183,21 @@ func (s *fakeSite) serve(c net.Conn) {
 func (s *fakeSite) route(hops ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.setHops(hops)
+}
+
+// drop leaves the router only the other nodes, unless the fault is over. A real node would announce itself again, so a drill
+// that reverts its fault early must not lose the node for good.
+func (s *fakeSite) drop(over *bool, others []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !*over {
+		s.setHops(others)
+	}
+}
+
+// setHops is route for a caller that holds mu.
+func (s *fakeSite) setHops(hops []string) {
 	s.hops = hops
 	s.write()
 	if s.fault.deafIp {
@@ -321,7 +337,8 @@ func (f *fakeFault) Inject(context.Context) (fault.Moment, error) {
 	f.site.dead[f.node] = true
 	if !f.neverDrops {
 		// The time counts from the first failed connection, since a prober on a busy machine could miss all of it.
-		f.site.onRefusal = func() { time.AfterFunc(f.detects, func() { f.site.route(others...) }) }
+		over := new(bool)
+		f.over, f.site.onRefusal = over, func() { time.AfterFunc(f.detects, func() { f.site.drop(over, others) }) }
 	}
 	f.site.mu.Unlock()
 	m.Done = time.Now()
@@ -333,6 +350,9 @@ func (f *fakeFault) Revert(context.Context) (fault.Moment, error) {
 	m := fault.Moment{Began: time.Now(), Done: time.Now()}
 	f.site.mu.Lock()
 	f.site.dead[f.node], f.site.onRefusal = f.startsDead, nil
+	if f.over != nil {
+		*f.over = true
+	}
 	f.site.mu.Unlock()
 	if f.site.segment && !f.harmless {
 		f.site.route(f.site.first)
