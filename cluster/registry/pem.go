@@ -59,15 +59,15 @@ func chainOf(s string) ([]*x509.Certificate, string) {
 		return nil, reason
 	}
 	for i, cert := range chain[:len(chain)-1] {
-		if !issued(cert, chain[i+1]) {
+		if !Issued(cert, chain[i+1]) {
 			return nil, fmt.Sprintf("certificate %d was not issued by certificate %d: the leaf comes first, then each one's issuer", i+1, i+2)
 		}
 	}
 	return chain, notServing(chain[0])
 }
 
-// issued reports whether the key of issuer signed cert.
-func issued(cert, issuer *x509.Certificate) bool {
+// Issued reports whether the key of issuer signed cert.
+func Issued(cert, issuer *x509.Certificate) bool {
 	if !bytes.Equal(cert.RawIssuer, issuer.RawSubject) {
 		return false
 	}

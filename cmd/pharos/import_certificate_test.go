@@ -132,3 +132,32 @@ func echoOverTLS(t *testing.T, address, preface string, terms *tls.Config) strin
 	}
 	return string(body)
 }
+
+// Renewals leave the issuers of earlier years in such files.
+func TestACertificateOutsideTheChainIsLeftOut(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	issue(t, dir, "old.pem", "/CN=Old CA")
+	issue(t, dir, "new.pem", "/CN=New CA")
+	issue(t, dir, "leaf.pem", "/CN=a.example", "-CA", "new.pem")
+	var bundle []byte
+	for _, name := range []string{"leaf.pem", "old.pem", "new.pem"} {
+		text, err := os.ReadFile(filepath.Join(dir, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		bundle = append(bundle, text...)
+	}
+	file := filepath.Join(dir, "bundle.pem")
+	write(t, file, string(bundle))
+	for program, site := range map[string]string{
+		"haproxy": "frontend f\n bind :443 ssl crt FILE\n default_backend b\n",
+		"nginx":   "server { listen 443 ssl; ssl_certificate FILE; ssl_certificate_key FILE; location / { proxy_pass http://b; } }",
+	} {
+		name := files(t, fmt.Sprintf(oldBalancers[program].file, strings.ReplaceAll(site, "FILE", file)))[0]
+		document, report, code := pharos(t, nodeFiles(), "", "import", name, "--vip", "192.0.2.10")
+		if code != 0 || strings.Count(document, "BEGIN CERTIFICATE") != 2 || !strings.Contains(report, `leaves out the certificate "Old CA"`) {
+			t.Errorf("%s: exit code %d, with %d certificates:\n%s", program, code, strings.Count(document, "BEGIN CERTIFICATE"), report)
+		}
+	}
+}

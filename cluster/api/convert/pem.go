@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"crypto/x509"
 	"encoding/pem"
+	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // OpenSSL takes from a PEM file what it needs, and skips the rest. So one file can have certificates, a key, DH parameters and
@@ -32,26 +35,50 @@ func PrivateKey(data []byte) string {
 // Certificates returns each certificate of a PEM file once.
 func Certificates(data []byte) string { return asPEM(distinctCertificates(data)) }
 
-// maxSorted limits the work for a file that is a bundle of authorities, and not a chain.
-const maxSorted = 16
+// maxSignatures limits the work for a file in which many certificates have the same name.
+const maxSignatures = 64
 
-// Chain is like Certificates, and puts each issuer behind its certificate. OpenSSL sends a chain in any order, and browsers
-// sort it, but Pharos refuses a wrong order. The first certificate stays first, and those that fit nowhere come last.
-func Chain(data []byte) string {
+// Chain returns the first certificate of a PEM file with each issuer behind its certificate. OpenSSL sends all certificates of
+// a file in their order, and browsers choose from them, but Pharos accepts only a chain. The note names the certificates
+// that are left out, and is empty if there are none.
+func Chain(data []byte) (chain, note string) {
 	all := distinctCertificates(data)
-	for i := 1; i < len(all) && len(all) <= maxSorted; i++ {
-		last, err := x509.ParseCertificate(all[i-1])
-		if err != nil {
-			break
-		}
-		if j := slices.IndexFunc(all[i:], func(der []byte) bool {
-			c, err := x509.ParseCertificate(der)
-			return err == nil && bytes.Equal(c.RawSubject, last.RawIssuer)
-		}); j > 0 {
-			all[i], all[i+j] = all[i+j], all[i]
+	parsed := make([]*x509.Certificate, len(all))
+	for i, der := range all {
+		var err error
+		if parsed[i], err = x509.ParseCertificate(der); err != nil {
+			return asPEM(all), "" // The check of the document names the fault.
 		}
 	}
-	return asPEM(all)
+	if len(all) == 0 {
+		return "", ""
+	}
+	last, rest, signatures := parsed[0], parsed[1:], 0
+	for all = all[:1]; ; all = append(all, last.Raw) {
+		next := slices.IndexFunc(rest, func(c *x509.Certificate) bool {
+			if !bytes.Equal(c.RawSubject, last.RawIssuer) {
+				return false
+			}
+			signatures++
+			return signatures <= maxSignatures && registry.Issued(last, c)
+		})
+		if next < 0 {
+			return asPEM(all), leftOut(rest)
+		}
+		last = rest[next]
+		rest = slices.Delete(rest, next, next+1)
+	}
+}
+
+func leftOut(rest []*x509.Certificate) string {
+	if len(rest) == 0 {
+		return ""
+	}
+	first := fmt.Sprintf("%.100q (issued by %.100q)", rest[0].Subject.CommonName, rest[0].Issuer.CommonName)
+	if len(rest) == 1 {
+		return "the import leaves out the certificate " + first + ", since it is not in the chain"
+	}
+	return fmt.Sprintf("the import leaves out %d certificates that are not in the chain, such as %s", len(rest), first)
 }
 
 func distinctCertificates(data []byte) (all [][]byte) {

@@ -307,8 +307,8 @@ func (c *converter) bindTerms(l *convert.Listener, b bind) {
 		t.Certificates = []string{c.certificate(l.Name + ".pem")}
 	}
 	for _, name := range t.Certificates {
-		if reason := c.incomplete[name]; reason != "" {
-			c.account.Say(b.line, convert.Converted, fmt.Sprintf("add the certificate %s to the document: %s", name, reason))
+		if note := c.certificateNotes[name]; note != "" {
+			c.account.Say(b.line, convert.Converted, note)
 		}
 	}
 	mixed := false

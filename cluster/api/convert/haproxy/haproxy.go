@@ -111,7 +111,7 @@ type converter struct {
 
 	certificateBase, authorityBase string
 	certificates                   map[string]string // It maps a file to the name of its certificate in the document.
-	incomplete                     map[string]string // It says why a certificate is incomplete, by the certificate's name.
+	certificateNotes               map[string]string // It has what the report says about a certificate, by the certificate's name.
 }
 
 // Read adds what a file describes to a draft.
@@ -129,7 +129,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 		lastTwin: map[string]int{}, pages: map[*section]map[int]*directive.Directive{}, lookups: map[string]*lookup{}, lists: map[string][]string{},
 		draft: draft, byName: map[string]*section{}, conditions: map[*directive.Directive]map[string]*formula{},
 		rules: map[*section][]*rule{}, pools: map[poolKey]*convert.Pool{}, encrypts: map[string]*directive.Directive{}, spares: map[*section]*section{}, used: map[*section]bool{}, taken: map[string]*section{}, userlists: map[string][]string{},
-		certificates: map[string]string{}, incomplete: map[string]string{}, links: map[registry.Endpoint]link{}, unbound: map[*section]*section{},
+		certificates: map[string]string{}, certificateNotes: map[string]string{}, links: map[registry.Endpoint]link{}, unbound: map[*section]*section{},
 		forced: map[*directive.Directive]*section{}, writers: map[string][]*directive.Directive{}, elsewhere: map[string]bool{},
 		assigned: map[[2]*directive.Directive][]assignment{}, changed: map[string]string{}, shared: map[string]bool{}, takenOnce: map[string]bool{}, raised: map[string]bool{},
 		written: map[*directive.Directive][]string{}, sendHost: map[*convert.Pool]bool{}, hosted: map[*section]map[string]*section{}, tokenKeys: map[*directive.Directive]string{},

@@ -30,7 +30,8 @@ func (c *converter) certificate(name string) string {
 	made := c.draft.AddCertificate(strings.TrimSuffix(base, filepath.Ext(base)))
 	c.certificates[name] = made.Name
 	data, found, err := c.file(name)
-	chain, own := convert.Chain(data), convert.PrivateKey(data)
+	chain, note := convert.Chain(data)
+	own := convert.PrivateKey(data)
 	if beside := key; err == nil && beside != "" {
 		data, _, err = c.file(beside)
 		key = convert.PrivateKey(data)
@@ -54,8 +55,11 @@ func (c *converter) certificate(name string) string {
 	}
 	if err != nil {
 		made.Comments.Add("", fmt.Sprintf("Add chain and key, in PEM, from %s: %v", name, err))
-		c.incomplete[made.Name] = err.Error()
+		c.certificateNotes[made.Name] = fmt.Sprintf("add the certificate %s to the document: %v", made.Name, err)
 		return made.Name
+	}
+	if note != "" {
+		c.certificateNotes[made.Name] = name + ": " + note
 	}
 	made.Chain, made.Key = chain, registry.Secret(key)
 	return made.Name

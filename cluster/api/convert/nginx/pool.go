@@ -431,8 +431,10 @@ func (c *converter) certificate(chain, key *directive.Directive) string {
 		name = cmp.Or(strings.Trim(filepath.Base(filepath.Dir(from)), "./"), name)
 	}
 	into := c.draft.AddCertificate(name)
-	into.Chain, into.Key = convert.Chain([]byte(texts[0])), registry.Secret(convert.PrivateKey([]byte(texts[1])))
-	c.Say(chain, convert.Converted, "")
+	var note string
+	into.Chain, note = convert.Chain([]byte(texts[0]))
+	into.Key = registry.Secret(convert.PrivateKey([]byte(texts[1])))
+	c.Say(chain, convert.Converted, note)
 	c.Say(key, convert.Converted, "")
 	c.Keep(chain, &into.Comments, "")
 	c.Keep(key, &into.Comments, "key")
