@@ -102,7 +102,7 @@ func (c *converter) refuse(s *section, l *convert.Listener, line *directive.Dire
 	if response.Body == "" && name != "return" && !slices.Contains(args, "errorfile") {
 		does.answer = func(b *builder, r *registry.Route) string {
 			page := b.standard(s, response.Status)
-			if page.Body = escape(page.Body); response.Headers != nil {
+			if page.Body = escape(page.Body); response.Headers != nil && !page.Close {
 				page.Headers = response.Headers
 			}
 			return respond(label, page).answer(b, r)

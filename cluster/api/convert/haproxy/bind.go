@@ -275,6 +275,8 @@ func (c *converter) bindTerms(l *convert.Listener, b bind) {
 	}
 	if name := last("proto"); !slices.Contains([]string{"", "h1", "h2", "none"}, name) {
 		c.account.Say(b.line, convert.Lost, "a listener cannot speak the protocol "+name+": let clients use HTTP/1.1 or HTTP/2")
+	} else if name == "h2" {
+		c.account.Say(b.line, convert.Converted, "the listener also accepts HTTP/1.1")
 	}
 	for _, one := range unbindable {
 		if args[one[0]] != nil {

@@ -181,10 +181,16 @@ func (c *converter) pageOf(s *section, line *directive.Directive) (*registry.Err
 	return c.asPage(line, r), err
 }
 
-// standard returns what a section answers for a status: its page, or a short text.
+// isEmptyPage reports whether a line makes HAProxy close the connection in place of an answer.
+func isEmptyPage(line *directive.Directive) bool { return line != nil && line.Arg(2) == "/dev/null" }
+
+// standard returns what a section answers for a status: its page, a short text, or nothing.
 func (c *converter) standard(s *section, status int) registry.Respond {
 	r := registry.Respond{Status: status, ContentType: "text/plain", Body: fmt.Sprintf("%d %s\n", status, http.StatusText(status))}
-	if line := c.pageLine(s, status); line != nil && line.Arg(2) != "/dev/null" {
+	if line := c.pageLine(s, status); isEmptyPage(line) {
+		c.account.Say(line, convert.Converted, "the routes close the connection, but Pharos answers if it finds such an error itself")
+		return registry.Respond{Status: status, Close: true}
+	} else if line != nil {
 		if page, err := c.pageOf(s, line); err != nil {
 			c.account.Say(line, convert.Lost, fmt.Sprintf("%v; use respond on a route", err))
 		} else {
@@ -246,12 +252,16 @@ func (c *converter) errorPages(s *section, l *convert.Listener, shared []*direct
 
 // errorPage returns the page of a line for a key of the document, or nil, and says what has become of the line.
 func (c *converter) errorPage(s *section, line *directive.Directive, key string) *registry.ErrorPage {
-	if line.Arg(2) == "/dev/null" {
-		c.account.Say(line, convert.NotNeeded, "this line specifies no page")
+	n := statusOf(line)
+	if isEmptyPage(line) {
+		if n >= http.StatusBadGateway && n <= http.StatusGatewayTimeout {
+			c.account.Say(line, convert.Lost, "if the servers fail, HAProxy closes the connection, but Pharos answers: choose that answer with "+key)
+		} else {
+			c.account.Say(line, convert.NotNeeded, "Pharos sends its own answer for this status")
+		}
 		return nil
 	}
 	page, err := c.pageOf(s, line)
-	n := statusOf(line)
 	switch {
 	case err != nil:
 		c.account.Say(line, convert.Lost, fmt.Sprintf("%v; set %s by hand", err, key))
@@ -278,8 +288,9 @@ func (c *converter) serverPage(s *section, line *directive.Directive, words []st
 		return nil, err
 	}
 	if slices.Contains(words, "default-errorfiles") || words[0] == "deny" && answer.Body == "" {
-		page := c.standard(s, answer.Status)
-		answer = page
+		if answer = c.standard(s, answer.Status); answer.Close {
+			return nil, unable("a route cannot close the connection in place of a server's response: give the status a page")
+		}
 	}
 	all, err := cases(response)
 	switch {

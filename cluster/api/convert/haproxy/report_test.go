@@ -21,6 +21,12 @@ func TestTheReportSaysWhatALineReallyDoes(t *testing.T) {
 		{name: "capital letters", rules: own + "option h1-case-adjust-bogus-server\nglobal\nh1-case-adjust host Host", has: "title_case: true"},
 		{name: "compressed requests", rules: "compression direction both", lost: "only responses"},
 		{name: "several lines for compression", rules: "compression algo deflate\ncompression type text/css\ncompression type text/html", has: `text/css`, note: "in place of deflate"},
+		{name: "no page for a refusal", rules: "errorfile 403 /dev/null\nhttp-request deny if { path /a }", has: "respond: {status: 403, close: true}"},
+		{name: "no page for a refusal with a field", rules: "errorfile 403 /dev/null\nhttp-request deny hdr X-A 1 if { path /a }", has: "close: true"},
+		{name: "no page for a slow client", rules: "errorfile 408 /dev/null", note: "its own answer"},
+		{name: "no page for servers that fail", rules: "errorfile 503 /dev/null", lost: "HAProxy closes the connection"},
+		{name: "no page in place of a response", rules: "errorfile 403 /dev/null\nhttp-response deny deny_status 403 if { status 404 }", lost: "cannot close the connection"},
+		{name: "only HTTP/2", rules: "bind :81 proto h2", note: "also accepts HTTP/1.1"},
 		{name: "a backend's line in a frontend", rules: "stick on src", note: "also ignores this line in a frontend"},
 		{name: "a frontend's line in a backend", rules: own + "rate-limit sessions 5", note: "also ignores this line in a backend"},
 	})
