@@ -41,9 +41,13 @@ func (d *Directive) From(i int) []string { return d.Words[min(i, len(d.Words)):]
 
 var inQuotes = strings.NewReplacer(`"`, `\"`, "\n", `\n`, "\r", `\r`)
 
-// String returns the directive in one line, without what is in its braces.
+// String returns the directive in one line, without what is in its braces. It ends before the first secret.
 func (d *Directive) String() string {
-	if d.Source != "" && !d.Secret {
+	secret := 1
+	if !d.Secret {
+		secret = firstCredential(d.Words)
+	}
+	if d.Source != "" && secret == 0 {
 		return d.Source
 	}
 	var b strings.Builder
@@ -52,9 +56,11 @@ func (d *Directive) String() string {
 			b.WriteByte(' ')
 		}
 		switch {
-		case d.Secret && i > 0:
+		case i > 0 && i == secret:
 			b.WriteString("...")
 			return b.String()
+		case d.Source != "" && (word == "{" || word == "}"): // They enclose a condition of HAProxy.
+			b.WriteString(word)
 		case word == "" || strings.ContainsAny(word, " \t\r\n;{}\"'"):
 			b.WriteString(`"` + inQuotes.Replace(word) + `"`)
 		default:
