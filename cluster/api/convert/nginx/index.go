@@ -45,14 +45,19 @@ type foreignIndex struct {
 	sample bool // The directory stands for all subdirectories.
 }
 
+// directories returns the directory of a place, and one that stands for all its subdirectories.
+func (p place) directories() (own, sample string) {
+	own = strings.TrimSuffix(cmp.Or(p.region.exact, p.region.prefix, "/"), "/") + "/"
+	return own, own + "any-directory/"
+}
+
 // foreignIndexes tries the directory of a place, the directories that locations name, and one sample for all others.
 func (s *site) foreignIndexes(at *scope, p place, f *registry.Files) (all []foreignIndex) {
 	if p.target != "" || f.Index == "none" || f.First != "" {
 		return nil
 	}
-	name, own := cmp.Or(f.Index, "index.html"), cmp.Or(p.region.exact, p.region.prefix, "/")
-	own = strings.TrimSuffix(own, "/") + "/"
-	sample := own + "any-directory/"
+	name := cmp.Or(f.Index, "index.html")
+	own, sample := p.directories()
 	for at.Name() == "if" || at.Name() == "limit_except" {
 		at = at.up
 	}
@@ -87,6 +92,7 @@ func (s *site) sayIndexIsLost(at *scope, i foreignIndex, root *directive.Directi
 
 // checkIndex reports the index files that a route would send before it asks a server, although nginx would not.
 func (s *site) checkIndex(at *scope, p place, f *registry.Files, root *directive.Directive) {
+	s.checkIndexSteps(at, p, f, root)
 	for _, i := range s.foreignIndexes(at, p, f) {
 		if i.isElsewhere(at) || i.isGuarded(at) {
 			s.sayIndexIsLost(at, i, root)
@@ -100,6 +106,7 @@ func (s *site) indexLocations(at *scope, p place, f *registry.Files, root *direc
 		s.checkIndex(at, p, f, root)
 		return
 	}
+	s.checkIndexSteps(at, p, f, root)
 	for _, i := range s.foreignIndexes(at, p, f) {
 		s.checkSubstitution(at, i.scope)
 		fields := f.Fallback != i.file && len(i.All(fieldNames...)) > 0 // A fallback has them already.
@@ -122,4 +129,53 @@ func (s *site) indexLocations(at *scope, p place, f *registry.Files, root *direc
 func endsWithIndex(at *scope, path string) bool {
 	d := at.get("index")
 	return d != nil && strings.HasPrefix(path, "/") && d.Arg(len(d.Words)-1) == path
+}
+
+// checkIndexSteps reports the index files that the server block rewrites or refuses, although it lets their directories pass.
+func (s *site) checkIndexSteps(at *scope, p place, f *registry.Files, root *directive.Directive) {
+	if p.target != "" || f.Index == "none" || f.First != "" {
+		return
+	}
+	name := cmp.Or(f.Index, "index.html")
+	own, sample := p.directories()
+	for _, d := range s.stepsForIndex(name) {
+		s.draft.Spend(d.At, 1)
+		for _, directory := range []string{own, sample} {
+			if p.region.has(directory) && s.divertsPath(d, directory+name) && !s.divertsPath(d, directory) {
+				s.Say(cmp.Or(at.get("index"), root), convert.Lost, "nginx applies the "+d.Name()+" at "+d.At.String()+" to "+directory+name+
+					" too when a client asks for "+directory+", but Pharos sends that file: write a route for "+directory)
+				return
+			}
+		}
+	}
+}
+
+// stepsForIndex returns the steps of the server block that mention an index file or its extension. Long lists of
+// redirects have few of these.
+func (s *site) stepsForIndex(name string) []*directive.Directive {
+	return directive.Once(s.server.indexSteps, name, func() (all []*directive.Directive) {
+		stem, extension, _ := strings.Cut(strings.ToLower(name), ".")
+		for _, d := range s.server.All("if", "rewrite") {
+			text := d.Arg(1)
+			if d.Name() == "if" {
+				_, text = testOfPath(d)
+			}
+			text = strings.ToLower(text)
+			if strings.Contains(text, stem) || strings.Contains(text, extension) && strings.ContainsAny(text, "*+") || strings.HasPrefix(text, `\.`) {
+				all = append(all, d)
+			}
+		}
+		return all
+	})
+}
+
+// divertsPath reports whether a rewrite or an if of the server block keeps a path from its file.
+func (s *site) divertsPath(d *directive.Directive, path string) bool {
+	if d.Name() == "rewrite" {
+		return d.Arg(2) != path && s.fixed(path, "~", d.Arg(1)) == every
+	}
+	operator, text := testOfPath(d)
+	operator, negated := strings.CutPrefix(operator, "!")
+	outcome := s.fixed(path, operator, text)
+	return operator != "" && outcome != uncertain && (outcome == every) != negated && (d.Has("return") || s.rewrites(d, path))
 }

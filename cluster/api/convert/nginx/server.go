@@ -20,9 +20,10 @@ type server struct {
 	root    *location // This is the root of its tree of locations.
 	// certificate says that its routes ask for a client's certificate, since not all servers of the port do.
 	certificate     bool
-	directoriesWith map[string][]string             // It has the directories of the paths of all locations, by the last segment.
-	rewrites        bool                            // The block or one of its locations has a rewrite.
-	byName          map[string]*directive.Directive // See namedLocation.
+	directoriesWith map[string][]string               // It has the directories of the paths of all locations, by the last segment.
+	rewrites        bool                              // The block or one of its locations has a rewrite.
+	byName          map[string]*directive.Directive   // See namedLocation.
+	indexSteps      map[string][]*directive.Directive // See stepsForIndex.
 }
 
 // listen is what one listen directive says.
@@ -45,7 +46,7 @@ func (s *server) label() string {
 
 // newServer reads what a server block listens to, and for which names.
 func (c *converter) newServer(s *scope) *server {
-	v := &server{scope: s, rewrites: s.Has("rewrite"), directoriesWith: map[string][]string{}}
+	v := &server{scope: s, rewrites: s.Has("rewrite"), directoriesWith: map[string][]string{}, indexSteps: map[string][]*directive.Directive{}}
 	legacy := s.value("ssl") == "on"
 	for _, d := range s.All("listen") {
 		l, last, why := parseListen(d)
