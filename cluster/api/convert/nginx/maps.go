@@ -152,7 +152,13 @@ func (s *site) resolved(p place, text string, each func(p place, value string)) 
 		s.byMap(p, s.maps["$"+name], name, func(p place) { s.resolved(p, text, each) })
 		return
 	}
-	s.bySpellings(p, []string{text}, func(p place) { each(p, p.vars.valueOf(withAddress(text))) })
+	s.bySpellings(p, []string{text}, func(p place) {
+		known := p
+		if strings.Contains(text, "upstream_addr") { // nginx reads a map only when it needs the value, such as for a response.
+			known = p.with(map[string]string{"upstream_addr": serverAddress})
+		}
+		each(p, known.vars.valueOf(withAddress(text)))
+	})
 }
 
 // sayUnusedEntries reports the entries that the conversion of a map has not reached. They would otherwise count as unknown directives.

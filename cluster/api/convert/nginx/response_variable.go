@@ -17,9 +17,12 @@ const (
 
 // ofUpstream has the variables for a server's response. nginx writes a header before it knows the time of the whole response.
 var ofUpstream = map[string]registry.Variable{
-	"upstream_addr": registry.VariableServer, "upstream_status": registry.VariableServerStatus, "upstream_connect_time": registry.VariableConnectSeconds,
+	"upstream_addr": registry.VariableServerAddress, "upstream_status": registry.VariableServerStatus, "upstream_connect_time": registry.VariableConnectSeconds,
 	"upstream_header_time": registry.VariableServerSeconds, "upstream_response_time": registry.VariableServerSeconds, "request_time": registry.VariableDuration,
 }
+
+// serverAddress stands for $upstream_addr.
+const serverAddress = "${" + string(registry.VariableServerAddress) + "}:${" + string(registry.VariableServerPort) + "}"
 
 // variable returns the text for a variable that depends on the response.
 func (r responder) variable(name string) (text string, known bool) {
@@ -30,6 +33,8 @@ func (r responder) variable(name string) (text string, known bool) {
 	switch {
 	case r == notKnown || same == "":
 		return "", false
+	case r == aServer && name == "upstream_addr":
+		return serverAddress, true
 	case r == aServer:
 		return "${" + same + "}", true
 	case name == "request_time":

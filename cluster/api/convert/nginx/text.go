@@ -79,8 +79,7 @@ var direct = map[string]registry.Variable{
 	"ssl_client_s_dn": registry.VariableSubject, "ssl_client_escaped_cert": registry.VariablePEM, "hostname": registry.VariableNode,
 	"ssl_client_i_dn": registry.VariableIssuer, "ssl_client_serial": registry.VariableSerial, "ssl_client_fingerprint": registry.VariableSHA1,
 	"ssl_client_verify": registry.VariableCertificateStatus, "ssl_client_v_start": registry.VariableNotBefore, "ssl_client_v_end": registry.VariableNotAfter,
-	"upstream_addr": registry.VariableServer, "date_gmt": registry.VariableHTTPDate,
-	"msec": registry.VariableDecimalDate, "time_iso8601": registry.VariableISODate, "server_protocol": registry.VariableHTTPVersion,
+	"date_gmt": registry.VariableHTTPDate, "msec": registry.VariableDecimalDate, "time_iso8601": registry.VariableISODate, "server_protocol": registry.VariableHTTPVersion,
 }
 
 var (
