@@ -26,6 +26,7 @@ var variables = map[registry.Variable]step.Variable{
 	registry.VariableDecodedPath:    step.DecodedPath,
 	registry.VariablePath:           step.Path,
 	registry.VariableQuery:          step.Query,
+	registry.VariableTarget:         step.Target,
 	registry.VariableParameter:      step.Parameter,
 	registry.VariableHeader:         step.Header,
 	registry.VariableCookie:         step.Cookie,

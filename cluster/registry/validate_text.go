@@ -97,6 +97,15 @@ func (t texts) fields(p string, values map[string]string, at place) {
 
 // path checks a text that replaces a path, and with a question mark the query as well.
 func (t texts) path(p, s string) {
+	pieces, _ := ParseText(s) // The check below reports a text that cannot be read.
+	for _, piece := range pieces {
+		if strings.Contains(piece.Text, "?") {
+			break
+		}
+		if piece.Variable == VariableTarget {
+			t.add(p, "has ${target} before the question mark, where it would lose its slashes: write ${path}, which keeps the query")
+		}
+	}
 	t.text(p, s, early, func(sample string) string {
 		if strings.HasPrefix(s, "$") {
 			sample = "/" + sample

@@ -83,6 +83,7 @@ func TestTextsThatAreRefused(t *testing.T) {
 		{`path: /a, pool: app, variables: true, rewrite: {path: /$1}`, "4:124: listeners[0].routes[0].rewrite.path: has $1, but the route has no path_regex with such a group"},
 		{`path_regex: "/(a)", pool: app, variables: true, rewrite: {path: /$2}`, "4:134: listeners[0].routes[0].rewrite.path: has $2, but the route has no path_regex with such a group"},
 		{`path: /a, pool: app, variables: true, rewrite: {path: "b/${host}"}`, "4:124: listeners[0].routes[0].rewrite.path: must begin with /"},
+		{`path: /a, pool: app, variables: true, rewrite: {path: "/v2${target}"}`, "4:124: listeners[0].routes[0].rewrite.path: has ${target} before the question mark, where it would lose its slashes: write ${path}, which keeps the query"},
 		{`path: /a, pool: app, variables: true, rewrite: {path: "/../${host}"}`, "4:124: listeners[0].routes[0].rewrite.path: must not have . or .. as a segment"},
 		{`path: /a, pool: app, rewrite: {path: "/b?c"}`, `4:107: listeners[0].routes[0].rewrite.path: is "/b?c", must not have a ?: the request's query stays, unless the route says variables: true`},
 		{`path: /a, pool: app, variables: true, rewrite: {request_headers: {set: {X-A: "${server}"}}}`, "4:147: listeners[0].routes[0].rewrite.request_headers.set.X-A: has ${server}, which is known in response_headers and success_headers only"},

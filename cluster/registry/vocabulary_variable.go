@@ -84,7 +84,8 @@ func (c *comparison) texts(at string, n node) {
 	}
 	pieces, _ := parseText(n.text, slices.Concat(variables(), logVariables())) // A text that is refused has no variables.
 	for _, piece := range pieces {
-		if slices.Contains(c.unknown, piece.Variable) {
+		ofEachLog := piece.Variable == VariableTarget && strings.HasPrefix(at, configRoot+".access_log.") // Logs had it before routes did.
+		if slices.Contains(c.unknown, piece.Variable) && !ofEachLog {
 			c.tell(join(variablesRoot, string(piece.Variable)), at+" with ${"+string(piece.Variable)+"}")
 		}
 		for _, f := range piece.Filters {

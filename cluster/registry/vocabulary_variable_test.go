@@ -28,6 +28,8 @@ func TestVariablesThatAnOlderBuildLacks(t *testing.T) {
 		{name: "a variable that logs lack", route: `pool: app, variables: true, rewrite: {response_headers: {set: {By: "${server.name}"}}}`, want: "listeners[0].routes[0].rewrite.response_headers.set.By with ${server.name}"},
 		{name: "a filter", route: `pool: app, log_fields: {h: "${host | upper}"}`, want: "listeners[0].routes[0].log_fields.h with the filter upper"},
 		{name: "a build that knows the filter", route: `pool: app, log_fields: {h: "${host | upper}"}`, theirs: variablesTerm()},
+		{name: "the target in a route", route: `pool: app, log_fields: {t: "${target}"}`, want: "listeners[0].routes[0].log_fields.t with ${target}"},
+		{name: "the target in the log", route: "pool: app", log: `format: "${status} ${target}"`},
 		{name: "a text without variables", route: "pool: app, " + header},
 		{name: "the character $", route: `variables: true, respond: {status: 200, body: "$${vip.address}"}`},
 		{name: "an older variable", route: `pool: app, log_fields: {from: "${client.address}"}`},

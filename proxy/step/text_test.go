@@ -41,7 +41,7 @@ func TestVariables(t *testing.T) {
 	}
 	for v, want := range map[Variable]string{
 		ClientAddress: "192.0.2.1", ClientPort: "50312", VIPAddress: "198.51.100.1", VIPPort: "8443", Method: "GET", Scheme: "https", Host: "www.example", Port: "443",
-		Path: "/u/a%20b", DecodedPath: "/u/a b", Query: "id=4%2B2&q", RequestID: "5f1d", ListenerName: "https", RouteName: "shop", NodeName: "n1",
+		Path: "/u/a%20b", DecodedPath: "/u/a b", Query: "id=4%2B2&q", Target: "/u/a%20b?id=4%2B2&q", RequestID: "5f1d", ListenerName: "https", RouteName: "shop", NodeName: "n1",
 		TLSVersion: "TLSv1.3", TLSCipher: "TLS_AES_128_GCM_SHA256", Subject: `CN=al\0D\0Aice,O=Example`, SlashedSubject: "/O=Example/CN=al  ice", CommonName: "al  ice", Group: "a%20b", HostGroup: "example",
 		Fingerprint: "", PEM: "", // below
 	} {
@@ -121,6 +121,7 @@ func TestTargetsWithVariables(t *testing.T) {
 		{"and keeps the query", Texts{Regex: user, Path: Text{literal("/user?id="), {Variable: Group, Group: 1}, literal("&"), {Variable: Query}}}, "", "/u/42?x=1&y", "/user?id=42&x=1&y"},
 		{"which may be empty", Texts{Path: Text{literal("/user?id=1&"), {Variable: Query}}}, "", "/u", "/user?id=1"},
 		{"or end in a question mark", Texts{Path: Text{literal("/user?id=1&"), {Variable: Query}}}, "", "/u?q=why?", "/user?id=1&q=why?"},
+		{"the whole target as one parameter", Texts{Path: Text{literal("/login?next="), {Variable: Target}}}, "", "/a%20b?x=1&y", "/login?next=%2Fa%2520b%3Fx%3D1%26y"},
 		{"no query is asked for", Texts{Path: Text{literal("/new?")}}, "", "/u?x=1", "/new"},
 		{"it adds no parameter", Texts{Regex: user, Path: Text{literal("/user?id="), {Variable: Group, Group: 1}}}, "", "/u/4+2&admin=1;a%26b", "/user?id=4%2B2%26admin%3D1%3Ba%26b"},
 		{"without a query, the request's stays", Texts{Path: Text{literal("/"), {Variable: Host}, {Variable: Path}}}, "", "/a/../b?x=1", "/www.example/b?x=1"},

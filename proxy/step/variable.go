@@ -30,6 +30,7 @@ const (
 	NormalizedPath
 	DecodedPath
 	Query
+	Target
 	Parameter
 	Header
 	Cookie
@@ -122,6 +123,8 @@ func (f *filling) appendUnfiltered(dst []byte, p *Piece) []byte {
 		return append(dst, f.reading().Text...)
 	case Query:
 		return append(dst, r.Query()...)
+	case Target:
+		return append(dst, r.Target()...)
 	case Parameter:
 		value, _ := route.Parameter(r.Query(), p.Text)
 		return append(dst, value...)

@@ -384,7 +384,7 @@ listeners:
             url: "http://10.0.0.5:9091/verify"
             headers: [Remote-Groups]
             timeout: 2s
-            request_headers: {X-Original-URI: "${path}?${query}"}
+            request_headers: {X-Original-URI: "${target}"}
             server_headers: {Authorization: "Bearer ${auth.X-Access-Token}"}
             client_headers: [Set-Cookie]
             sign_in: "https://login.example.com/?next=${path}"
