@@ -57,7 +57,7 @@ func (s *site) cacheKey(at *scope, sent registry.HeaderEdit, to *registry.Cache)
 	return true
 }
 
-var partOfURL = convert.Pattern(`\$\{(?:path|query)|\$\{?[1-9]`)
+var partOfURL = convert.Pattern(`\$\{(?:path|query|target)|\$\{?[1-9]`)
 
 // inputsOf returns the pieces on which the value of a map depends. The groups of its regexes are parts of its source.
 func inputsOf(m *directive.Directive) []piece {

@@ -251,7 +251,7 @@ func (s *site) respond(at *scope, p place, d *directive.Directive) {
 		return
 	}
 	body := d.Arg(2)
-	if text, ok := p.vars.withFilters().text(body); ok {
+	if text, ok := p.vars.forField().text(body); ok {
 		body = text
 		if strings.Contains(text, "?${query}") {
 			s.Say(d, convert.Converted, emptyQueryNote)

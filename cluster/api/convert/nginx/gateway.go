@@ -87,7 +87,7 @@ func fieldOf(variable string) string {
 func (s *site) parameter(at *scope, p place, d *directive.Directive, value string, to *map[string]string) {
 	name := d.Arg(1)
 	value, note := fieldValue(withRoot(at, strings.ReplaceAll(value, "/$nginx_version", "")))
-	text, ok := p.vars.withFilters().text(value)
+	text, ok := p.vars.forField().text(value)
 	switch {
 	case !s.Fits(d, "cgi_variable", name):
 	case len(*to) >= allowed.Parameters:

@@ -23,9 +23,16 @@ func hasPathGroup(text string) bool {
 	return slices.ContainsFunc(anyVariable().FindAllString(text, -1), func(found string) bool { return isGroup(found[1:]) })
 }
 
-// withFilters returns a copy whose texts can have filters. They suit conditions, header fields and parameters.
+// withFilters returns a copy whose texts can have filters. They suit conditions.
 func (v values) withFilters() *values {
 	v.filters = true
+	return &v
+}
+
+// forField is like withFilters, for a text that is only sent. It has the target and the Host as the client has sent them.
+// Other texts have the parts of these, since the converter must be able to take them apart.
+func (v values) forField() *values {
+	v.filters, v.verbatim = true, true
 	return &v
 }
 

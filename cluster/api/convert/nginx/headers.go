@@ -78,7 +78,7 @@ func (s *site) setHeader(p place, r *registry.Route, d *directive.Directive, low
 		return // See answeredHeaders and userHeader.
 	}
 	value, note := fieldValue(value)
-	text, ok := p.vars.withFilters().text(inOneLine(value))
+	text, ok := p.vars.forField().text(inOneLine(value))
 	switch {
 	case !ok:
 		why := text + " has no equivalent in headers"

@@ -32,7 +32,7 @@ func (s *site) moreFields(at *scope, p place) []moreField {
 			if name = strings.TrimSpace(name); d.Name() == "more_clear_headers" {
 				value = ""
 			}
-			text, ok := p.vars.text(inOneLine(value))
+			text, ok := p.vars.forField().text(inOneLine(value))
 			switch {
 			case !ok:
 				s.Say(d, convert.Lost, text+" has no equivalent in headers")

@@ -55,7 +55,7 @@ func (s *site) addedHeaders(at *scope, p place, status int, add func(name, value
 			continue
 		}
 		value, note := fieldValue(d.Arg(2))
-		value, ok := p.vars.withFilters().text(inOneLine(value))
+		value, ok := p.vars.forField().text(inOneLine(value))
 		name := d.Arg(1)
 		switch lower := strings.ToLower(name); {
 		case !ok:

@@ -64,6 +64,7 @@ type values struct {
 	groups       int               // The regex for the path has this many groups, which are $1, $2 and so on.
 	emptyGroups  bool              // $1 to $9 are empty, unless set has them.
 	filters      bool              // Texts can have filters: see withFilters.
+	verbatim     bool              // See forField.
 	settable     map[string]bool   // These variables are empty until a set directive assigns them.
 	mapped       map[string]bool   // A map, geo or split_clients defines these variables, whatever their names begin with.
 	set          map[string]string // It has the values from set and from regex groups, in the syntax of Pharos.
@@ -194,6 +195,9 @@ func (v *values) variable(name string) (text string, known bool) {
 	case "server_name":
 		return v.serverName, true
 	case "http_host":
+		if v.verbatim {
+			return "${header.Host}", true
+		}
 		if v.port == 80 || v.port == 443 {
 			return "${host}", true
 		}
@@ -205,6 +209,9 @@ func (v *values) variable(name string) (text string, known bool) {
 	case "content_type", "content_length":
 		return v.variable("http_" + name)
 	case "request_uri":
+		if v.verbatim {
+			return "${" + string(registry.VariableTarget) + "}", true
+		}
 		return "${path}?${query}", true
 	}
 	for _, family := range []struct{ prefix, name string }{{"http_", "header."}, {"cookie_", "cookie."}, {"arg_", "query."}} {
