@@ -26,6 +26,8 @@ func TestTheReportSaysWhatALineReallyDoes(t *testing.T) {
 		{name: "no page for a slow client", rules: "errorfile 408 /dev/null", note: "its own answer"},
 		{name: "no page for servers that fail", rules: "errorfile 503 /dev/null", lost: "HAProxy closes the connection"},
 		{name: "no page in place of a response", rules: "errorfile 403 /dev/null\nhttp-response deny deny_status 403 if { status 404 }", lost: "cannot close the connection"},
+		{name: "a server name has no port", rules: "http-request set-header X-A %[ssl_fc_sni]", has: `X-A: "${host}"`},
+		{name: "a new Host in lower case", rules: "http-request set-header Host b.example\nhttp-request set-header X-A %[hdr(host),lower]", has: "X-A: b.example"},
 		{name: "only HTTP/2", rules: "bind :81 proto h2", note: "also accepts HTTP/1.1"},
 		{name: "a backend's line in a frontend", rules: "stick on src", note: "also ignores this line in a frontend"},
 		{name: "a frontend's line in a backend", rules: own + "rate-limit sessions 5", note: "also ignores this line in a backend"},
