@@ -54,7 +54,7 @@ func (s *Server) Set(ctx context.Context, request *pharosv1.SetRequest) (respons
 // edited returns a configuration after an edit, and the size of its document. It returns gRPC statuses as errors.
 func (s *Server) edited(ctx context.Context, present registry.Config, edit Edit) (registry.Config, int, error) {
 	_, memory := s.leastMemory()
-	// A new secret takes the way of a whole document, where it is sealed.
+	// A new secret is proposed as a whole document, since only that path seals secrets.
 	if config, size, ok := s.validator.Edit(present, edit, memory, s.identity.OpenSecret, s.refusals...); ok && config.Unsealed() == "" {
 		s.checked.Store(&config)
 		return config, size.Bytes, nil

@@ -249,7 +249,7 @@ func typedValue(f *field, text string) (node, error) {
 	}
 	read, faults := readDocument([]byte("value: " + text))
 	if len(faults) > 0 {
-		return node{}, fmt.Errorf("the value cannot be read: %s", faults[0].Message) // It is not repeated, since it may have a secret.
+		return node{}, fmt.Errorf("the value cannot be read: %s", faults[0].Message) // The error does not quote the value, since it may be a secret.
 	}
 	if len(read.pairs) != 1 || read.pairs[0].value.kind == nullKind {
 		return node{}, errors.New("the value is empty: to remove it, use unset")

@@ -40,7 +40,7 @@ func (c *converter) agents(s *section, p *convert.Pool, all map[*directive.Direc
 		case p.Agent.Send != a.Send:
 			c.account.Say(line, convert.Lost, "all agents of a pool must receive the same text: move this server to its own pool")
 		case cmp.Or(c.agentPortOf(p, line, all[line].speech(s, false), port), p.Agent.Port) != a.Port:
-			c.account.Say(line, convert.Lost, "only a server with an address of its own can have another agent port than its pool: move this one to its own pool")
+			c.account.Say(line, convert.Lost, "a server that comes from a template or shares its address cannot have its own agent port: move it to its own pool")
 		default:
 			p.Agent.Interval = min(p.Agent.Interval, a.Interval)
 		}

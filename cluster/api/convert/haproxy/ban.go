@@ -42,7 +42,7 @@ type banRule struct {
 	kept   bool          // A limit has got the ban.
 	narrow bool          // That limit is not for all requests of the section.
 
-	partial bool // A limit of the rule cannot have a ban.
+	partial bool // One of the rule's limits cannot ban clients.
 }
 
 var (

@@ -69,7 +69,7 @@ func (b *branches) take(words, unset []string, system convert.System) (note stri
 type blockCondition struct {
 	rest    string // This text is not read yet.
 	system  convert.System
-	depth   int      // So many parentheses are open.
+	depth   int      // It counts the open parentheses.
 	assumes bool     // The result depends on how HAProxy was built.
 	read    bool     // The condition has been evaluated.
 	unset   []string // These environment variables are not set here, but may be for HAProxy.
@@ -81,7 +81,7 @@ const maxBlockDepth = 1024
 
 func (c *blockCondition) evaluate() bool {
 	c.read = true
-	if strings.TrimSpace(c.rest) == "" { // A variable that is not set gives this.
+	if strings.TrimSpace(c.rest) == "" { // An unset variable makes the condition empty.
 		return false
 	}
 	holds := c.either()

@@ -51,7 +51,7 @@ func (c *converter) httpCheck(s *section, h *registry.HealthCheck) {
 			c.account.Say(line, convert.Lost, "an HTTP health check can only send a request and test the response")
 		}
 	}
-	simple := h.NotBody+h.Send == "" && len(h.DrainOn)+len(h.ExpectHeaders) == 0 // A dialogue can stand for it.
+	simple := h.NotBody+h.Send == "" && len(h.DrainOn)+len(h.ExpectHeaders) == 0 // A check that sends and expects texts can replace it.
 	if h.HTTP != "" && h.HTTP[0] != '/' && registry.Unfit("path", "/"+h.HTTP) == "" && simple && h.Body == "" {
 		asProxy(h)
 		return

@@ -13,7 +13,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// This file makes first_bytes of a frontend whose conditions are all on the first bytes, where others of a listener cannot tell
+// This file makes first_bytes of a frontend whose conditions are all on the first bytes, where a listener's key "others" cannot tell
 // its clients apart.
 
 // shortWait is the time for a request that follows its connection at once. Clients that wait for the server hardly notice it.
@@ -29,7 +29,7 @@ type firstBytes struct {
 	nested  []*directive.Directive // These lines are left out, since they ask for the server name of TLS within TLS.
 }
 
-// signed is a rule with the signs or the server names of its clients. Without a backend, it closes their connections.
+// signed is a rule that recognises its clients by their first bytes or their server names. Without a backend, it closes their connections.
 type signed struct {
 	dividing
 	signs []registry.FirstBytesRule
@@ -84,7 +84,7 @@ func leadsToHTTP(r dividing) bool { return r.to != nil && r.to.http() }
 func (c *converter) refusalsByBytes(s *section) (rules []dividing, guards []*directive.Directive) {
 	left := &formula{op: always} // No rule has accepted these clients.
 	lines := s.named("tcp-request")
-	// A rule behind the last refusal at most ends the wait, so its condition must not cost the exact refusals.
+	// A rule behind the last refusal can only end the wait. So the refusals are converted even if its condition is not.
 	for len(lines) > 0 && (!isVerdict(lines[len(lines)-1]) || lines[len(lines)-1].Arg(2) == "accept") {
 		lines = lines[:len(lines)-1]
 	}
@@ -158,7 +158,7 @@ func (p firstBytes) with(c *converter, l *convert.Listener, b bind, rules []divi
 			protocol, err := spoken(literals, true)
 			needed = needed || err != nil || !forHTTP && protocol.has(isForSomeClients)
 		}
-		// others would have a listener read the requests for a backend that gets bytes.
+		// With the key "others", the listener would parse requests that this backend must get as plain bytes.
 		needed = needed || mentions(when, path, headed, agreed) || mentions(when, asks) && r.to != nil && !r.to.http()
 		unspoken = unspoken || mentions(when, agreed)
 		p.choices = append(p.choices, signed{dividing: r, signs: signs, races: races})
@@ -224,7 +224,7 @@ func (c *converter) byFirstBytes(s *section, l *convert.Listener, b bind, p *fir
 	if p.rest != nil {
 		l.Pool = lead(p.rest)
 	}
-	l.Timeouts.Idle = idle // A listener has one, and the longest cuts no connection too early.
+	l.Timeouts.Idle = idle // A listener has only one such timeout, and the longest cuts no connection too early.
 	if p.secured != nil {
 		h.others.TLS = h.listener(p.secured)
 	}

@@ -27,7 +27,7 @@ func (u tokenUse) sameToken(other tokenUse) bool {
 type tokenTest struct {
 	tokenUse
 	values string // The result is compared with these words.
-	must   bool   // A request passes if the comparison holds. Otherwise it passes if the comparison fails.
+	must   bool   // If this is true, a request passes when the comparison holds. If it is false, a request passes when the comparison fails.
 }
 
 // maxTokenRules bounds how far from the signature's rule the others are looked for.
@@ -82,7 +82,7 @@ type tokenRow struct {
 	algorithms []string // A rule accepts only these. It is nil if there is no such rule.
 }
 
-// refusesToken reports whether a line answers in a way for which status 401 can stand.
+// refusesToken reports whether status 401 can replace the answer of a line.
 func refusesToken(line *directive.Directive) bool {
 	return begins(line, "http-request", "deny") || begins(line, "http-request", "return", "status", "401") || begins(line, "http-request", "return", "status", "403")
 }
@@ -92,7 +92,7 @@ func onlyRefuses(line *directive.Directive) bool {
 	return line.Words[0] != "http-request" || refusesToken(line) || isVariableAction(line.Arg(1))
 }
 
-// refusalsAround returns the lines next to one line among which requests can only be refused.
+// refusalsAround returns the neighbors of a line, as long as they do nothing but refuse requests.
 func refusalsAround(lines []*directive.Directive, i int) []*directive.Directive {
 	belongs := func(at int) bool {
 		return at >= max(0, i-maxTokenRules) && at < min(len(lines), i+maxTokenRules) && onlyRefuses(lines[at])

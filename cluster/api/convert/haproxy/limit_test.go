@@ -76,7 +76,7 @@ func TestWhatIsCounted(t *testing.T) {
 		{name: "allowed before a refusing backend", rules: table + "http-request allow if { src 10.0.0.0/8 }\n" + track + "\nuse_backend slow" + exceeds + "\nbackend slow", lost: "without passing a track-sc"},
 		{name: "allowed before the only backend", rules: table + "http-request allow if { src 10.0.0.0/8 }\n" + track + "\ndefault_backend own\nbackend own" + limit, lost: "no directive tracks clients"},
 		{name: "tracked behind the only backend", rules: table + "http-response track-sc0 src\ndefault_backend own\nbackend own" + limit, lost: "no directive tracks clients"},
-		{name: "a backend with servers", rules: table + track + "\nuse_backend a" + exceeds, lost: "this backend does something else"},
+		{name: "a backend with servers", rules: table + track + "\nuse_backend a" + exceeds, lost: "this backend does not refuse all"},
 		{name: "a converter looks into the table", rules: table + track + "\nhttp-request deny if { src,table_http_req_rate(web) gt 30 }", has: "burst: 30"},
 		{name: "all but those below the limit", rules: table + track + "\nhttp-request deny unless { sc_http_req_rate(0) le 30 }", has: "burst: 30"},
 		{name: "networks of IPv4", rules: table + track + ",ipmask(24,56)" + limit, lost: "but not by src,ipmask(24,56)"},

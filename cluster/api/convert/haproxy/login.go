@@ -40,7 +40,7 @@ type loginScript struct {
 	err     error  // It says why a file that looks like the library cannot be replaced.
 	calls   []*directive.Directive
 	readers []*directive.Directive        // These rules read its variables, directly or through an ACL.
-	heeded  map[*directive.Directive]bool // The routes admit and pass on no more than these readers do, even if they are lost.
+	heeded  map[*directive.Directive]bool // These readers may be reported as lost, but the routes are at least as strict as they are.
 	tests   map[string]resultTest         // The key is the name of an atom with the subject result.
 }
 
@@ -127,7 +127,7 @@ func (l *loginScript) isReadBy(s *section, line *directive.Directive) bool {
 	})
 }
 
-// readLoginScript takes up a file of Lua, and reports whether it is one of the libraries. err is why it cannot be read.
+// readLoginScript examines a Lua file, and reports whether it is one of the libraries. err is why it cannot be read.
 func (c *converter) readLoginScript(line *directive.Directive, code []byte, err error) bool {
 	for _, l := range c.logins {
 		switch known := err == nil && isLibrary(code, l.fingerprint); {

@@ -146,7 +146,7 @@ func (c *converter) resultRules(s *section, l *convert.Listener, line *directive
 	for _, r := range answers {
 		passed, failed := script.supposing(r.when, ifPassed, yes), script.supposing(r.when, ifFailed, no)
 		if script.isOpen(r.when, ifPassed) {
-			lose("routes know only whether a client has passed, so this rule applies to all that it might apply to: move the test to a server")
+			lose("routes know only whether a client has passed, so they refuse every client that this rule might refuse: move the test to a server")
 		} else if passed.op != never && !excludes(passed, negate(failed)) {
 			lose("routes cannot have a rule only for the clients that pass, since auth refuses the others")
 		}

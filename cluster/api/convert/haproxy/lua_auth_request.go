@@ -101,13 +101,13 @@ func (c *converter) authURL(line *directive.Directive, backend, path string) (st
 		return "", unable("the auth server needs an address with a port, and a plain path: set auth.forward.url by hand")
 	case linked:
 		return "", unable("the auth server is another frontend of this file: find the address of its listener" + finishForward)
-	case !address.AddrPort().IsValid() && strings.Contains(string(address), "."): // Under its name, it may answer from a site that admits everybody.
+	case !address.AddrPort().IsValid() && strings.Contains(string(address), "."): // With its name in Host, the auth server may choose another site that admits everybody.
 		return "", unable("the script sends the auth server's IP address in Host, and auth.forward sends its name: check that it accepts the name" + finishForward + " to " + url)
 	}
 	return url, nil
 }
 
-// describing are the fields by which auth.forward tells the server about the request. With the library, only rules set them,
+// describing lists the fields by which auth.forward tells the server about the request. With the library, only rules set them,
 // and a server that gets them might admit more, such as the paths that it has an exception for.
 var describing = []string{"X-Forwarded-Method", "X-Forwarded-Uri", "X-Original-Method", "X-Original-Url"}
 

@@ -12,7 +12,7 @@ type members struct {
 	names convert.Names
 }
 
-// approach has all that tells two servers of a pool apart.
+// approach has the settings that distinguish two servers of a pool.
 type approach struct {
 	address     registry.Endpoint
 	secure      bool
@@ -23,7 +23,7 @@ func (w speech) to(address registry.Endpoint) approach {
 	return approach{address, w.secure, w.name, w.proxy}
 }
 
-// approachOf is for a server of a pool whose connection settings are complete.
+// approachOf returns these settings for a server. The connection settings of its pool must be complete.
 func approachOf(p *convert.Pool, s registry.Server) approach {
 	to := p.ConnectionTo(s)
 	a := approach{address: s.Address, proxy: string(to.SendProxy)}

@@ -53,7 +53,7 @@ func (c *converter) servesBefore(s *section, line *directive.Directive) bool {
 // limitByBackend makes the limits of such a use_backend.
 func (c *converter) limitByBackend(s *section, l *convert.Listener, line *directive.Directive, when *formula) ([]*rule, error) {
 	if _, refuses := c.refusalBy(line); !refuses {
-		return nil, unable("a limit can only refuse clients, but this backend does something else with them: set client_limit, or limits on a route")
+		return nil, unable("a limit can only refuse clients, but this backend does not refuse all of them: set client_limit, or limits on a route")
 	}
 	if skipsTracking(s) {
 		return nil, unable("some requests get to this line without passing a track-sc, but a limit would count them: use http-request deny behind the track-sc")

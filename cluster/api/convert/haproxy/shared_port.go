@@ -17,7 +17,7 @@ import (
 // maxSharing limits the binds of one port.
 const maxSharing = 100
 
-// sharer is such a bind.
+// sharer is a bind that shares its port.
 type sharer struct {
 	*section
 	line *directive.Directive

@@ -41,7 +41,7 @@ func (s *site) orElse(at *scope, p place) bool {
 			continue
 		}
 		s.Say(d, convert.Converted, "requests that match no file go to the server")
-		if status, changes := newStatus(d); status == "200" || !changes && p.region.exact != "" { // Whoever names one file has it.
+		if status, changes := newStatus(d); status == "200" || !changes && p.region.exact != "" { // A location for one exact path presumably has its file.
 			s.late[d] = "the client gets the server's status"
 		} else if !changes || status != "" {
 			s.Say(d, convert.Lost, "for a missing file, clients get the status of the server in place of "+cmp.Or(status, "404")+": make the server send that status, and write = before the page")

@@ -16,7 +16,7 @@ type secondRun struct {
 	*site
 	from *directive.Directive // This line names the fallback.
 	now  place                // It has the path and the query of the fallback.
-	// changed has the variables that may end with another value. It is false for one that is as in the first run for now.
+	// changed has the variables that may end with another value. An entry is false while the variable has the same value as in the first run.
 	changed map[string]bool
 }
 

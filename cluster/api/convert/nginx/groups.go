@@ -29,8 +29,8 @@ func (v values) withFilters() *values {
 	return &v
 }
 
-// forField is like withFilters, for a text that is only sent. It has the target and the Host as the client has sent them.
-// Other texts have the parts of these, since the converter must be able to take them apart.
+// forField is like withFilters, for a header field or a body. Such a text gets the target and the Host as the client has sent them.
+// Other texts get the path, the query, the host and the port, since the converter must be able to take them apart.
 func (v values) forField() *values {
 	v.filters, v.verbatim = true, true
 	return &v

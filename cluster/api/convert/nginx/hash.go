@@ -9,7 +9,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// hash converts hash, which can be of any text.
+// hash converts the directive hash, whose key can be any text.
 func (c *converter) hash(p *convert.Pool, d *directive.Directive) {
 	note := otherHash
 	c.Keep(d, &p.Comments, "balance")

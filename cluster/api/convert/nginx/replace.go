@@ -16,7 +16,7 @@ import (
 type replacement struct {
 	registry.FieldReplacement
 	result string // an expression for the values that it makes, or for more than these
-	// marking is for an attribute of cookies. It does the same, and marks the attribute so that later lines miss it.
+	// marking is the same replacement for an attribute of cookies. It also marks the attribute, so that later lines do not match it.
 	marking registry.FieldReplacement
 }
 

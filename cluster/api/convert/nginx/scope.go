@@ -67,7 +67,7 @@ func (s *scope) list(names ...string) []*directive.Directive {
 	return found
 }
 
-// usualList is the length up to which the cost of a route pays for a list.
+// usualList is the length up to which a list is included in the cost of its route.
 const usualList = 32
 
 // search is like list, but it takes nothing from the budget.

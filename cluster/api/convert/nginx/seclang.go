@@ -61,7 +61,7 @@ var (
 	coreFile      = convert.Pattern(`^(?:REQUEST|RESPONSE)-9(?:0[1-9]|[1-8]\d)[-.]|^REQUEST-999-COMMON-`)
 	coreDirectory = convert.Pattern(`(?i)(?:crs|coreruleset).*/rules/[^/]*\*[^/]*$`)
 	paranoia      = convert.Pattern(`(?i)setvar:'?tx\.(?:blocking_)?paranoia_level=([1-4])\b`)
-	// beyondRules finds what needs files, other servers, values that outlast a request, or a regex that looks around.
+	// beyondRules finds the rules that need files, other servers, values that outlast a request, or a regex with a look-around.
 	beyondRules = convert.Pattern(`(?i)@(?:rbl|inspectfile|geolookup|pmfromfile|pmf|ipmatchfromfile|ipmatchf|fuzzyhash|validateschema|validatedtd|verifycc|verifyssn)\b|` +
 		`\(\?<?[=!]|\bsanitise(?:arg|matched|re)[a-z]*|\b(?:initcol|setsid|setuid|exec):|\bsetvar:'?!?(?:ip|session|user|global|resource)\.|^SecRule\s+"?&?(?:ip|session|user|global|resource|geo):`)
 	forResponse = convert.Pattern(`(?i)\bphase:\s*'?(?:3|4|response)\b`)

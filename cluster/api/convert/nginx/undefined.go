@@ -68,7 +68,7 @@ func (all *definitions) advice(text string) string {
 	return ""
 }
 
-// Say is that of the account. It adds the advice about undefined variables to a loss.
+// Say is like Account.Say. It also adds the advice about undefined variables to a loss.
 func (c *converter) Say(d *directive.Directive, outcome convert.Outcome, note string) {
 	if outcome == convert.Lost && d != nil && c.defined != nil {
 		text := note
