@@ -56,6 +56,9 @@ func (s *site) addedHeaders(at *scope, p place, status int, add func(name, value
 		}
 		value, note := fieldValue(d.Arg(2))
 		value, ok := p.vars.forField().text(inOneLine(value))
+		if strings.Contains(value, "?${query}") {
+			note = emptyQueryNote
+		}
 		name := d.Arg(1)
 		switch lower := strings.ToLower(name); {
 		case !ok:

@@ -112,6 +112,8 @@ func (v *values) text(s string) (text string, ok bool) {
 	marked := "?$args"
 	if query, changed := v.set["args"]; changed && query == "" {
 		marked = "${args}"
+	} else if v.verbatim && !changed {
+		marked = "${is_args}${args}"
 	}
 	s = strings.ReplaceAll(strings.ReplaceAll(s, "$is_args$args", marked), "$is_args$query_string", marked)
 	var b strings.Builder
@@ -134,6 +136,8 @@ func (v *values) text(s string) (text string, ok bool) {
 
 func isGroup(name string) bool { return len(name) == 1 && name[0] >= '1' && name[0] <= '9' }
 
+const wholeTarget = "${" + string(registry.VariableTarget) + "}"
+
 // maxText limits a text whose variables contain others.
 const maxText = 1 << 16
 
@@ -144,6 +148,9 @@ func (v *values) variable(name string) (text string, known bool) {
 	if text, known = v.set[name]; known {
 		if rest, hidden := strings.CutPrefix(text, unknown); hidden {
 			return rest, rest != "" && v.filters
+		}
+		if v.verbatim { // A set may have copied $request_uri.
+			text = strings.ReplaceAll(text, same, wholeTarget)
 		}
 		return text, true
 	}
@@ -208,9 +215,13 @@ func (v *values) variable(name string) (text string, known bool) {
 		return v.upstreamPort, v.upstreamPort != ""
 	case "content_type", "content_length":
 		return v.variable("http_" + name)
+	case "is_args":
+		if _, changed := v.set["args"]; v.verbatim && !changed {
+			return "${query | " + replacing(".+", "?").String() + "}", true
+		}
 	case "request_uri":
 		if v.verbatim {
-			return "${" + string(registry.VariableTarget) + "}", true
+			return wholeTarget, true
 		}
 		return "${path}?${query}", true
 	}
