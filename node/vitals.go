@@ -55,6 +55,12 @@ func (r *reconciler) followProbes(now time.Time) {
 	if r.vitals == nil {
 		return
 	}
+	// The pause comes first, since the vigil begins to probe as soon as it has targets.
+	alone := r.frozen == thawed && !r.beside
+	if !alone {
+		r.probeFrom = now.Add(resumeProbes)
+	}
+	r.vitals.Pause(now.Before(r.probeFrom))
 	switch {
 	case r.running == nil || r.drained || r.draining || r.stopping:
 		r.vitals.Follow(nil)
@@ -65,11 +71,6 @@ func (r *reconciler) followProbes(now time.Time) {
 		}
 		r.probed = r.running
 	}
-	alone := r.frozen == thawed && !r.beside
-	if !alone {
-		r.probeFrom = now.Add(resumeProbes)
-	}
-	r.vitals.Pause(now.Before(r.probeFrom))
 }
 
 // livingOthers returns a function that returns the heartbeat data of the other living

@@ -209,6 +209,7 @@ type fakeVitals struct {
 	state    probe.State
 	followed []probe.Target
 	paused   bool
+	probed   bool // At some moment, it had targets and was not paused.
 	changes  chan struct{}
 }
 
@@ -216,6 +217,7 @@ func (f *fakeVitals) Follow(t []probe.Target) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.followed = t
+	f.probed = f.probed || len(t) > 0 && !f.paused
 }
 
 func (f *fakeVitals) Pause(on bool) {
@@ -341,6 +343,21 @@ func TestProbesRestWhileAnotherProcessHasTheSockets(t *testing.T) {
 		}
 		if targets, _ := f.now(); len(targets) != 0 {
 			t.Errorf("a drained node probes %v", targets)
+		}
+	})
+}
+
+// The old process would take such a probe for a client, and the new one would give up the VIP.
+func TestANewProcessSendsNoProbeWhileTheOldOneAccepts(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newParts()
+		f := &fakeVitals{changes: make(chan struct{})}
+		p.vitals = f
+		r := reconcilerFor(t, p, false)
+		r.beside = true // The reconciler has made no step yet.
+		r.Offer(oneVIP(1, "a"))
+		if targets, paused := f.now(); len(targets) != 1 || !paused || f.probed {
+			t.Errorf("the targets are %v; paused %v, probed %v", targets, paused, f.probed)
 		}
 	})
 }

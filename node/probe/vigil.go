@@ -117,8 +117,9 @@ func (v *Vigil) Follow(targets []Target) {
 	}
 }
 
-// Pause stops or resumes probing. The results so far stay valid. It is meant for the time in
-// which another process accepts on the same sockets, and would take the probes for clients.
+// Pause stops or resumes probing. The results so far stay valid, and no failure counts once it has
+// returned. It is meant for the time in which another process accepts on the same sockets, and
+// would take the probes for clients.
 func (v *Vigil) Pause(on bool) {
 	v.mu.Lock()
 	same := v.paused == on
@@ -218,12 +219,16 @@ func (v *Vigil) adjust(ctx context.Context, group *sync.WaitGroup, rounds map[Ke
 	targets, paused := v.targets, v.paused
 	v.mu.Unlock()
 	v.countKernel(targets)
+	var stopped []*round
 	for key, r := range rounds {
 		if t, ok := targets[key]; paused || !ok || t != r.target {
 			r.stop()
-			<-r.ended
+			stopped = append(stopped, r)
 			delete(rounds, key)
 		}
+	}
+	for _, r := range stopped { // A round can take a while to end, and the others must not go on meanwhile.
+		<-r.ended
 	}
 	v.alter(func(s *State) bool {
 		next := make(map[Key]Verdict, len(targets))
@@ -380,6 +385,9 @@ func (v *Vigil) note(t Target, o Outcome) (pace time.Duration) {
 		was, ok := s.Targets[t.Key]
 		if !ok {
 			return false // the target is not probed any more
+		}
+		if v.paused && o.Err != nil {
+			return false // Another process may have taken the probe for a client.
 		}
 		is := was.Step(o, t.Fall)
 		s.Targets[t.Key] = is

@@ -287,3 +287,42 @@ func await(t *testing.T, v *Vigil, what string, ok func(State) bool) {
 		}
 	}
 }
+
+// During an upgrade, the other process takes a probe for a client, and gives a wrong answer.
+func TestAPauseEndsAllProbesAtOnce(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const lasts = 60 * time.Millisecond
+		var shared atomic.Bool
+		var begun atomic.Int64
+		v := watch(t, Config{}, func(ctx context.Context, _ *asker) error {
+			if !shared.Load() || ctx.Err() != nil { // A cancelled probe opens no connection.
+				return ctx.Err()
+			}
+			begun.Add(1)
+			if time.Sleep(lasts); ctx.Err() != nil {
+				time.Sleep(farewell)
+			}
+			return errAnswer
+		})
+		all := []Target{target, target, target}
+		for i := range all {
+			all[i].Listener, all[i].Fall = fmt.Sprint(i), 1
+		}
+		v.Follow(all)
+		synctest.Wait()
+		shared.Store(true)
+		time.Sleep(target.Interval + lasts/2)
+		v.Pause(true)
+		time.Sleep(time.Second)
+		if n := begun.Load(); n != int64(len(all)) {
+			t.Errorf("%d probes began, want only the %d before the pause", n, len(all))
+		}
+		// On a busy machine, a result can come before the vigil has noticed the pause.
+		v.note(all[0], Outcome{Err: errAnswer})
+		for key, verdict := range v.State().Targets {
+			if !verdict.Proven {
+				t.Errorf("a probe of listener %s has counted during the pause: %+v", key.Listener, verdict)
+			}
+		}
+	})
+}
