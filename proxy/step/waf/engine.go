@@ -1,14 +1,19 @@
 package waf
 
 import (
+	"bufio"
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"unicode/utf8"
 
 	coreruleset "github.com/corazawaf/coraza-coreruleset/v4"
 	"github.com/corazawaf/coraza/v3"
@@ -34,15 +39,48 @@ type engine struct {
 	making atomic.Bool     // another one is being compiled
 }
 
-// extend registers this package's replacements for coraza's operators and body processors.
+// extend registers this package's replacements for coraza's operators, actions and body processors.
 var extend = sync.OnceFunc(func() {
 	plugins.RegisterOperator("rx", newExpression)
+	for name, holds := range comparisons {
+		plugins.RegisterOperator(name, newComparison(holds))
+	}
+	plugins.RegisterAction("setenv", func() plugintypes.Action { return &setEnv{} })
 	plugins.RegisterBodyProcessor("multipart", func() plugintypes.BodyProcessor { return form{} })
 })
 
-func compile(text string) (coraza.WAF, error) {
+// compile turns a panic of coraza into an error. All nodes read the same rules, so the panic would end all of them.
+func compile(text string) (w coraza.WAF, err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("the rule engine has failed (%v): check the spelling, or leave the directive out", cause)
+		}
+	}()
 	extend()
+	if text, err = folded(text); err != nil {
+		return nil, err
+	}
 	return coraza.NewWAF(coraza.NewWAFConfig().WithRootFS(coreruleset.FS).WithDirectives(text))
+}
+
+// folded continues long lines with backslashes. At a line of 64 KiB, coraza v3.8.1 stops reading without
+// an error, and so leaves out that rule and the whole core rule set.
+func folded(text string) (string, error) {
+	const half = bufio.MaxScanTokenSize/2 - 8
+	var b strings.Builder
+	for line := range strings.Lines(text) {
+		for len(line) > 2*half {
+			// Coraza drops blanks at the beginning of a line, and takes a line that begins with # for a comment.
+			i := strings.IndexFunc(line[half:2*half], func(r rune) bool { return r > ' ' && r < utf8.RuneSelf && r != '#' })
+			if i < 0 {
+				return "", errors.New("the rule has more than 32 KiB without an ASCII letter, digit or sign: split it into several rules")
+			}
+			b.WriteString(line[:half+i] + "\\\n")
+			line = line[half+i:]
+		}
+		b.WriteString(line)
+	}
+	return b.String(), nil
 }
 
 func newEngine(text string, alone *regexp.Regexp) (*engine, error) {
@@ -208,14 +246,20 @@ func (e *engine) inspect(ctx context.Context, q *request) (found findings, err e
 	return found, err
 }
 
+// introduce gives the rules the addresses, the request line and the host of a request.
+func introduce(tx types.Transaction, q *request, target string) {
+	tx.ProcessConnection(q.client, q.port, q.vip, q.vipPort)
+	tx.ProcessURI(target, q.method, q.protocol)
+	set(tx.(plugintypes.TransactionState).Variables().RequestURI(), decodedURI(target))
+	tx.SetServerName(q.host)
+}
+
 // examine takes a request through the phases of the rules, until one of them refuses it.
 func examine(tx types.Transaction, q *request) (*types.Interruption, error) {
-	tx.ProcessConnection(q.client, q.port, "", 0)
-	tx.ProcessURI(q.target, q.method, q.protocol)
+	introduce(tx, q, q.target)
 	for _, f := range q.fields {
 		tx.AddRequestHeader(f.name, f.value)
 	}
-	tx.SetServerName(q.host)
 	if stop := tx.ProcessRequestHeaders(); stop != nil {
 		return stop, nil
 	}
@@ -229,9 +273,7 @@ func examine(tx types.Transaction, q *request) (*types.Interruption, error) {
 
 // examineResponse is like examine, but for the response. The rules have already inspected the request.
 func examineResponse(tx types.Transaction, q *request) (*types.Interruption, error) {
-	tx.ProcessConnection(q.client, q.port, "", 0)
-	tx.ProcessURI(q.path(), q.method, q.protocol)
-	tx.SetServerName(q.host)
+	introduce(tx, q, q.path())
 	if stop := tx.ProcessRequestHeaders(); stop != nil {
 		return nil, nil // one of the operator's rules has stopped the request, not the response
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"sort"
 	"strings"
 )
@@ -32,7 +33,7 @@ func statements(text string) (all []statement) {
 		}
 		open = more
 	}
-	return all
+	return slices.DeleteFunc(all, func(s statement) bool { return strings.TrimSpace(s.text) == "" }) // A line may have only a backslash.
 }
 
 // word returns the name of the directive, in lower case.
@@ -59,6 +60,7 @@ var settings = map[string]string{
 	"secrequestbodynofileslimit": "write max_body",
 	"include":                    "write rules_files; the core rule set is always loaded",
 	"includeoptional":            "write rules_files; the core rule set is always loaded",
+	"secdataset":                 "put the values into the rule, with @pm or @ipMatch",
 	"secauditengine":             "the report and the access log say what was blocked",
 	"secauditlog":                "the report and the access log say what was blocked",
 	"secdebuglog":                "the report says which rules matched",
@@ -66,7 +68,7 @@ var settings = map[string]string{
 
 // allowed are the directives that operators can use.
 var allowed = map[string]bool{
-	"secrule": true, "secaction": true, "secmarker": true, "secdataset": true, "secdefaultaction": true, "seccomponentsignature": true,
+	"secrule": true, "secaction": true, "secmarker": true, "secdefaultaction": true, "seccomponentsignature": true,
 	"secruleremovebyid": true, "secruleremovebytag": true, "secruleremovebymsg": true,
 	"secruleupdatetargetbyid": true, "secruleupdatetargetbytag": true, "secruleupdatetargetbymsg": true, "secruleupdateactionbyid": true,
 }
@@ -125,7 +127,7 @@ func (s *statement) check(next *statement) error {
 		return fmt.Errorf("%s is not a directive that rules can use, such as SecRule and SecAction", strings.Fields(s.text)[0])
 	}
 	if m := outside.FindStringSubmatch(s.text); m != nil {
-		return fmt.Errorf("the operator @%s needs files or other servers, which rules cannot use: put the values into the rule, or into a SecDataset", m[1])
+		return fmt.Errorf("the operator @%s needs files or other servers, which rules cannot use: put the values into the rule, with @pm or @ipMatch", m[1])
 	}
 	if word == "secrule" && chained.MatchString(s.text) && (next == nil || next.word() != "secrule") {
 		return errors.New("the action chain needs a SecRule after it")

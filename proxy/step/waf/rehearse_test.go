@@ -19,6 +19,8 @@ func (r rehearsedRequest) Names() step.Names            { return step.Names{List
 func (r rehearsedRequest) ID() []byte                   { return []byte("1") }
 func (r rehearsedRequest) Client() netip.Addr           { return netip.MustParseAddr("192.0.2.1") }
 func (r rehearsedRequest) ClientPort() uint16           { return 4000 }
+func (r rehearsedRequest) VIP() netip.Addr              { return netip.MustParseAddr("198.51.100.1") }
+func (r rehearsedRequest) VIPPort() uint16              { return 80 }
 func (r rehearsedRequest) Method() []byte               { return []byte("GET") }
 func (r rehearsedRequest) Target() []byte               { return []byte(r.target) }
 func (r rehearsedRequest) Protocol() string             { return "HTTP/1.1" }

@@ -156,7 +156,7 @@ func hitsOf(m types.MatchedRule, path string) (all []Hit) {
 	data, chained, seen := m.MatchedDatas(), false, map[string]bool{}
 	for _, d := range data {
 		chained = chained || d.ChainLevel() > 0
-		kind, name := kindOf(d.Variable().Name()), d.Key()
+		kind, name := kindOf(d.Variable().Name()), asWritten(d.Key())
 		if kind == "" || name == "" || seen[kind+name] {
 			continue
 		}

@@ -14,8 +14,8 @@ import (
 type request struct {
 	at                       time.Time
 	id, listener, route      string
-	client                   string
-	port                     int
+	client, vip              string
+	port, vipPort            int
 	method, target, protocol string
 	host                     string
 	fields                   []field
@@ -69,7 +69,7 @@ func ask(r step.Request) *request {
 	names := r.Names()
 	q := &request{
 		at: time.Now(), id: string(r.ID()), listener: names.Listener, route: names.Route,
-		client: r.Client().String(), port: int(r.ClientPort()),
+		client: r.Client().String(), port: int(r.ClientPort()), vip: r.VIP().String(), vipPort: int(r.VIPPort()),
 		method: string(r.Method()), target: string(r.Target()), protocol: r.Protocol(), host: string(r.Host()),
 		whole: true,
 	}

@@ -20,6 +20,7 @@ type Rules struct {
 	engine atomic.Pointer[engine] // for requests
 	// responses is the engine for responses. It has no rules for requests, so that those run only once.
 	responses atomic.Pointer[engine]
+	warnings  atomic.Pointer[[]string]
 	reload.State
 }
 
@@ -44,7 +45,12 @@ func (t Terms) Validate() error {
 func (r *Rules) Files() []string { return r.terms.Files }
 
 // Warnings implements [reload.Part].
-func (r *Rules) Warnings() []string { return nil }
+func (r *Rules) Warnings() []string {
+	if all := r.warnings.Load(); all != nil {
+		return slices.Clone(*all)
+	}
+	return nil
+}
 
 // maxFile limits a file of rules.
 const maxFile = 4 << 20
@@ -78,6 +84,7 @@ func (r *Rules) Make(read reload.Read) (int, error) {
 	if err := r.build(own); err != nil {
 		return 0, err
 	}
+	r.warnings.Store(new(warningsAbout(own)))
 	return len(own), nil
 }
 

@@ -123,6 +123,8 @@ func TestVerdictsOfTheRules(t *testing.T) {
 		{"a rule of the operator", own(`SecRule REQUEST_FILENAME "@beginsWith /old" "id:1,phase:1,deny,status:410,msg:'gone'"`), sent("/old/x", ""), 410},
 		{"which leads elsewhere", own(`SecRule ARGS:a "@streq b" "id:1,phase:2,redirect:/sorry,status:302"`), sent("/?a=b", ""), 302},
 		{"a higher threshold", own(`SecAction "id:2,phase:1,pass,nolog,setvar:tx.inbound_anomaly_score_threshold=100"`), sent("/shop?q="+injection, ""), 0},
+		{"rules of the set that the operator removes by their message", own(`SecRuleRemoveByMsg "Request Missing a Host Header"`), hostless, 0},
+		{"a message that no rule has", own(`SecRuleRemoveByMsg "Host"`), hostless, 403},
 		{"a rule of the set that the operator removes", own("SecRuleRemoveById \\\n  942000-942999"), sent("/shop?q="+injection, ""), 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -145,7 +147,7 @@ func TestBadTermsAreRefusedWithTheirCause(t *testing.T) {
 		{"a number twice", Terms{Own: "SecAction \"id:7,pass\"\nSecAction \"id:7,pass\""}, []string{"rules: line 2: duplicated rule id 7"}},
 		{"a chain without an end", Terms{Own: `SecRule ARGS "a" "id:1,phase:2,deny,chain"`}, []string{"rules: line 1: the action chain needs a SecRule after it"}},
 		{"a setting", Terms{Own: "SecRuleEngine On\nSecFoo 1"}, []string{"rules: line 1: SecRuleEngine is not allowed here: write mode\nline 2: SecFoo is not a directive that rules can use, such as SecRule and SecAction"}},
-		{"a file", Terms{Own: `SecRule ARGS "@pmFromFile /etc/words" "id:1,deny"`}, []string{"rules: line 1: the operator @pmFromFile needs files or other servers, which rules cannot use: put the values into the rule, or into a SecDataset"}},
+		{"a file", Terms{Own: `SecRule ARGS "@pmFromFile /etc/words" "id:1,deny"`}, []string{"rules: line 1: the operator @pmFromFile needs files or other servers, which rules cannot use: put the values into the rule, with @pm or @ipMatch"}},
 		{"exclusions", Terms{Exclusions: []Exclusion{{Rules: []string{"942100"}}, {Rules: []string{"942999"}, Tags: []string{"sql"}}}}, []string{
 			"exclude[1]: names the rule 942999, which does not exist: the report of blocked requests has the numbers",
 			`exclude[1]: names the tag "sql", which no rule has: attack-sqli and attack-xss are examples`,

@@ -85,7 +85,7 @@ func (t *Terms) text(own []statement, responses bool) string {
 	}
 	for _, s := range own {
 		if !s.late() {
-			b.WriteString(s.text + "\n")
+			b.WriteString(s.forEngine(rules))
 		}
 	}
 	if responses {
@@ -100,7 +100,7 @@ func (t *Terms) text(own []statement, responses bool) string {
 	}
 	for _, s := range own {
 		if s.late() && (!responses || s.removes()) {
-			b.WriteString(s.text + "\n")
+			b.WriteString(s.forEngine(rules))
 		}
 	}
 	return b.String()
