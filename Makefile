@@ -87,7 +87,7 @@ KERNEL_PACKAGES := qemu-system-x86 busybox-static cpio iproute2 xz-utils
 # A kernel that runs as a process; Debian has it for x86 alone.
 UML_PACKAGES := $(if $(filter x86_64,$(shell uname -m)),user-mode-linux kmod)
 # Servers, commands and a browser that parts of Pharos are tested with.
-SERVER_PACKAGES := chromium-headless-shell postgresql mariadb-server redis-server knot curl apache2-utils openssl haproxy nginx-light libnginx-mod-stream slapd postfix ansible-core prometheus rsyslog rsyslog-openssl goaccess rpm php-fpm uwsgi-plugin-python3
+SERVER_PACKAGES := chromium-headless-shell postgresql mariadb-server redis-server knot curl apache2-utils openssl haproxy nginx-light libnginx-mod-stream libnginx-mod-http-modsecurity slapd postfix ansible-core prometheus rsyslog rsyslog-openssl goaccess rpm php-fpm uwsgi-plugin-python3
 # From Debian 13 on, the command docker has a package of its own.
 DOCKER_PACKAGES := docker.io $(if $(filter 12.%,$(file </etc/debian_version)),,docker-cli)
 # Generated files depend on the versions of their compilers, so they are made on Debian 12.

@@ -274,28 +274,3 @@ func prepare(t *testing.T, folder, text string) {
 var template = regexp.MustCompile(`\$\{[A-Z_]+\}`)
 
 var served = regexp.MustCompile(`(?:root|alias)\s+(/\S*/srv/[^;]+);`)
-
-// The tests have no ModSecurity to compare with. This one shows that the proxy accepts the converted rules, and applies them.
-func TestConvertedRulesOfModSecurityRefuseRequests(t *testing.T) {
-	t.Parallel()
-	rules, err := filepath.Abs("../../cluster/api/convert/nginx/testdata/modsecurity/main.conf")
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := "server { root " + t.TempDir() + `; modsecurity on;
-		location / { modsecurity_rules_file ` + rules + `; }
-		location /open { modsecurity off; }
-		location /own { modsecurity_rules 'SecRuleEngine On
-			SecRule ARGS:a "@streq 1" "id:1,phase:1,deny,status:403"'; } }`
-	config, _ := convertedBy(t, nginx.Read, convert.Source{Name: "nginx.conf", Text: []byte(text)})
-	_, places, _ := startTrial(t, config)
-	const script = "?q=%3Cscript%3Ealert(1)%3C/script%3E"
-	for target, want := range map[string]string{ // The directory is empty, so a request that passes gets 404.
-		"/a": "404", "/a" + script: "403", "/staff": "403", "/open" + script: "404", "/own" + script: "404", "/own?a=1": "403",
-	} {
-		request := "PROXY TCP4 192.0.2.7 192.0.2.10 1 80\r\nGET " + target + " HTTP/1.1\r\nHost: a.example\r\nUser-Agent: test\r\nAccept: */*\r\n\r\n"
-		if got := shortAnswer(t, places[0].Address, request); got != want {
-			t.Errorf("%s gets %s, want %s", target, got, want)
-		}
-	}
-}

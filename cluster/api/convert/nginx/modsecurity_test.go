@@ -42,19 +42,27 @@ func TestModSecurityBecomesAWAF(t *testing.T) {
 		},
 		{name: "an own rule has a recommended id", server: inline(`SecRule ARGS:a "@streq 1" "id:200001,deny"`), lost: "reserved"},
 		{name: "a recommended rule has another limit", server: inline(`SecRule &ARGS "@ge 5" "id:200007,deny"`), lost: "reserved"},
-		{name: "an operator looks like an id", server: inline(`SecRule ARGS:a "@contains id:200001" "id:5,deny"`), want: []string{"id:5,deny"}},
+		{name: "an operator looks like an id", server: inline(`SecRule ARGS:a "@contains id:200001" "id:5,deny"`), want: []string{"id:5,phase:1,deny"}},
 		{name: "an own file has a name of the core", server: "modsecurity on; modsecurity_rules_file modsecurity/REQUEST-910-OWN.conf;" + root, want: []string{"id:7,"}},
 		{name: "text behind a value", server: inline("SecRuleEngine On # since May"), want: []string{"mode: block"}, lost: "does not know this value"},
 		{name: "a rule turns blocking on", server: inline(`SecRule ARGS:a 1 "id:2,pass,ctl:ruleEngine=On"`), lost: "cannot turn blocking on"},
 		{name: "a regex looks ahead", server: inline(`SecRule ARGS:a "@rx ^(?!2)" "id:2,deny"`), lost: "rules cannot use (?!"},
 		{name: "only nginx limits bodies", server: inline("SecRuleEngine On\nSecRequestBodyAccess On"), want: []string{"max_body: 1048576"}},
 		{name: "nothing limits bodies", server: "client_max_body_size 0;" + inline("SecRuleEngine On\nSecRequestBodyAccess On"), lost: "inspects the first 4194304 bytes"},
+		{name: "a default transformation", server: inline(`SecDefaultAction "phase:2,pass,t:none,t:lowercase"`), lost: "has no transformations"},
+		{name: "a rule has no phase", server: inline(`SecRule ARGS:a "@streq phase:2" "id:2,deny"`), want: []string{`"id:2,phase:1,deny"`}},
+		{name: "a rule has a phase", server: inline(`SecRule ARGS:a "1" "phase:2,id:2,deny"`), want: []string{`"phase:2,id:2,deny"`}},
+		{name: "an empty variable", server: inline(`SecRule ARGS|PATH_INFO "a" "id:2,deny"`), want: []string{"id:2,"}, lost: "only in part, since PATH_INFO is always empty"},
+		{name: "the raw body", server: inline("SecRule ARGS a \"id:2,deny,chain\"\nSecRule REQUEST_BODY b"), want: []string{"id:2,"}, lost: "REQUEST_BODY is empty for JSON"},
+		{name: "a macro in a regex", server: inline(`SecRule ARGS "^%{tx.a}" "id:2,deny"`), want: []string{"id:2,"}, lost: "does not expand macros"},
+		{name: "macros elsewhere", server: inline(`SecRule ARGS "@streq %{tx.a}" "id:2,deny"` + "\n" + `SecRule ARGS "a" "id:3,deny,logdata:%{tx.a}"`), want: []string{"id:3,"}},
+		{name: "an element of a JSON array", server: inline(`SecRule ARGS:json.a.array_0 "a" "id:2,deny"`), lost: "write json.list.0"},
 		{name: "a file includes itself", server: "modsecurity on; modsecurity_rules_file modsecurity/endless.conf;" + root, lost: "includes itself"},
 	})
 }
 
 func TestAStatementThatTheEngineRefusesIsLostAtItsLine(t *testing.T) {
-	const good = `SecRule ARGS:good "@rx ^\xff+" "id:1,deny"`
+	const good = `SecRule ARGS:good "@rx ^\xff+" "id:1,phase:2,deny"`
 	second := func(text string) string {
 		return "modsecurity on; modsecurity_rules '" + good + "\n" + text + "'; location / {" + withPass + "}"
 	}
@@ -81,7 +89,7 @@ func TestAStatementThatTheEngineRefusesIsLostAtItsLine(t *testing.T) {
 		all = append(all, conversion{name: name, server: second(text), want: []string{kept}, lost: "f:2: "})
 	}
 	checkConversions(t, append(all,
-		conversion{name: "arguments without quotes", server: second("SecRule ARGS:a b id:2,deny"), want: []string{`SecRule ARGS:a "b" "id:2,deny"`}},
+		conversion{name: "arguments without quotes", server: second("SecRule ARGS:a b id:2,deny"), want: []string{`SecRule ARGS:a "b" "id:2,phase:1,deny"`}},
 		conversion{name: "an update of the core rule set", server: second(`SecRuleUpdateTargetById 942100 "!ARGS:a"`), want: []string{"ById 942100"}},
 		conversion{name: "an update before its rule", server: second("SecRuleUpdateActionById 2 pass\nSecAction id:2,deny"), want: []string{"ById 2 pass"}},
 		conversion{

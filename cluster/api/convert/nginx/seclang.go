@@ -196,6 +196,9 @@ func (r *secRules) convert(file, where, text string) (why string) {
 		if !slices.Contains(strings.Split(strings.ReplaceAll(value, " ", ""), ","), "pass") {
 			return "the default action is always pass, and the score of all rules decides: write deny in your own rules"
 		}
+		if strings.Contains(strings.ReplaceAll(strings.ToLower(value), "t:none", ""), ",t:") {
+			return "a default action has no transformations in Pharos: write them in your own rules"
+		}
 	case "secrule", "secaction":
 		return r.rule(text)
 	case "secmarker", "secruleremovebyid", "secruleremovebytag", "secruleremovebymsg":
@@ -248,6 +251,7 @@ func (r *secRules) rule(text string) (why string) {
 		}
 	}
 	text = bareActions().ReplaceAllString(bareOperator().ReplaceAllString(text, `$1"$2"$3`), `$1"$2"`)
+	text = withPhase(text)
 	if !r.hasRoom(text) { // This comes first, so that a huge file is not compiled in vain.
 		return rulesTooLong
 	}
@@ -257,7 +261,7 @@ func (r *secRules) rule(text string) (why string) {
 	r.ids[id] = id != 0
 	r.waf.Responses = r.waf.Responses || forResponse().MatchString(text)
 	r.own.WriteString(text + "\n")
-	return ""
+	return shortfall(id, text)
 }
 
 const rulesTooLong = "the rules are too long for the document: put the rest into waf.rules_files"

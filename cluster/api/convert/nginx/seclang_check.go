@@ -26,8 +26,13 @@ var engineWords = convert.Pattern(`^invalid WAF config from string: (?:failed to
 
 // compileFault returns the reason why the engine refuses some statements, or "".
 func (r *secRules) compileFault(text string) string {
-	return directive.Once(r.secFaults, text, func() string {
+	return directive.Once(r.secFaults, text, func() (why string) {
 		r.draft.Spend(r.source.At, costOfCompiling+len(text))
+		defer func() {
+			if cause := recover(); cause != nil {
+				why = fmt.Sprint("the rule engine has failed: ", cause)
+			}
+		}()
 		// The empty file system keeps the engine from reading files that a rule names.
 		engine, err := coraza.NewWAF(coraza.NewWAFConfig().WithRootFS(embed.FS{}).WithDirectives(text))
 		if err != nil {
