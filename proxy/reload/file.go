@@ -8,15 +8,52 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime/debug"
+	"strings"
 )
 
-// file has a file read, or its copy if the file cannot be read completely.
-func (k *Keeper) file(path string, use func(io.Reader) error) (warning string, err error) {
-	err = k.readFile(path, k.copyOf(path), use)
-	if err == nil || k.dir == "" || k.readFile(k.copyOf(path), "", use) != nil {
-		return "", err
+// attempt is one call of a part's Make. A file is good only if the whole part can be made of it, so
+// the attempt keeps its copies of the files only then.
+type attempt struct {
+	*Keeper
+	lastGood bool        // The attempt reads the earlier copies of the files, where there are any.
+	copies   []*fileCopy // There is one for each file that was read.
+	problem  string      // This says why a copy was read in place of its file.
+}
+
+// make makes the part. All nodes may have the same file, so a panic while it is read must not end the process.
+func (a *attempt) make(p Part) (entries int, err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			a.log.Error("reading a file failed because of a bug in pharos; the node keeps running", "files", p.Files(), "cause", cause, "stack", string(debug.Stack()))
+			err = fmt.Errorf("%s could not be read because of a bug in pharos: please report it with the node's log", strings.Join(p.Files(), ", "))
+		}
+		for _, c := range a.copies {
+			if err == nil && c.whole {
+				c.keep()
+			}
+			c.end()
+		}
+	}()
+	return p.Make(a.read)
+}
+
+// read has a file read, or its copy if the file cannot be read completely.
+func (a *attempt) read(path string, use func(io.Reader) error) error {
+	copied := a.copyOf(path)
+	if a.lastGood {
+		if _, err := os.Stat(copied); err == nil {
+			return readFile(copied, io.Discard, use)
+		}
 	}
-	return err.Error() + ": its last good version is used", nil
+	c := a.beginCopy(copied)
+	a.copies = append(a.copies, c)
+	err := readFile(path, c, use)
+	if c.whole = err == nil; c.whole || copied == "" || readFile(copied, io.Discard, use) != nil {
+		return err
+	}
+	a.problem = err.Error() + ": its last good version is used"
+	return nil
 }
 
 // unfinished begins the names of copies that are being written.
@@ -30,9 +67,8 @@ func (k *Keeper) copyOf(path string) string {
 	return filepath.Join(k.dir, hex.EncodeToString(name[:16]))
 }
 
-// readFile has a file read. If all of it could be read, it keeps a copy. The node does without one if the
-// disk is full.
-func (k *Keeper) readFile(path, copied string, use func(io.Reader) error) error {
+// readFile has a file read, and writes the same bytes to a copy.
+func readFile(path string, copied io.Writer, use func(io.Reader) error) error {
 	fail := func(err error) error { return fmt.Errorf("%s: %w", path, err) }
 	if info, err := os.Stat(path); err != nil {
 		return err // names the file
@@ -44,24 +80,23 @@ func (k *Keeper) readFile(path, copied string, use func(io.Reader) error) error 
 		return err
 	}
 	defer func() { _ = file.Close() }()
-	c := k.beginCopy(copied)
-	defer c.end()
-	if err := use(io.TeeReader(file, c)); err != nil {
+	if err := use(io.TeeReader(file, copied)); err != nil {
 		return fail(err)
 	}
-	c.keep(copied)
 	return nil
 }
 
-// fileCopy is a copy that is being written.
+// fileCopy is a copy that is being written. The node does without it if the disk is full.
 type fileCopy struct {
-	out *os.File // nil: there is none
-	err error    // This says why the copy could not be created or written.
+	path  string   // The copy gets this name if it is kept.
+	whole bool     // The file was read completely.
+	out   *os.File // nil: there is none
+	err   error    // This says why the copy could not be created or written.
 }
 
 // beginCopy begins a copy, unless its path is empty.
 func (k *Keeper) beginCopy(path string) *fileCopy {
-	c := &fileCopy{}
+	c := &fileCopy{path: path}
 	if path != "" && os.MkdirAll(k.dir, 0o700) == nil {
 		c.out, c.err = os.CreateTemp(k.dir, unfinished)
 	}
@@ -77,9 +112,9 @@ func (c *fileCopy) Write(b []byte) (int, error) {
 }
 
 // keep puts the copy in the place of an earlier one, if all of it is on the disk.
-func (c *fileCopy) keep(path string) {
+func (c *fileCopy) keep() {
 	if c.out != nil && c.err == nil && c.out.Sync() == nil {
-		_ = os.Rename(c.out.Name(), path)
+		_ = os.Rename(c.out.Name(), c.path)
 	}
 }
 

@@ -202,8 +202,8 @@ func (k *Keeper) look() (files bool) {
 	return files
 }
 
-// Load makes a part of its files. It fails if one cannot be read completely, and never could
-// before: the part stays as it was. Call it for a new part, before [Keeper.Use].
+// Load makes a part of its files. It fails if neither they nor their last good versions give
+// a part: the part then stays as it was. Call it for a new part, before [Keeper.Use].
 func (k *Keeper) Load(p Part) error {
 	files, s := p.Files(), p.FileState()
 	before := s.read
@@ -211,19 +211,20 @@ func (k *Keeper) Load(p Part) error {
 		s.read = marksOf(files)
 		s.seen, s.tried = s.read, time.Now()
 	}
-	problem := ""
-	entries, err := p.Make(func(path string, use func(io.Reader) error) error {
-		warning, err := k.file(path, use)
-		if warning != "" {
-			problem = warning
-		}
-		return err
-	})
+	present := &attempt{Keeper: k}
+	entries, err := present.make(p)
 	if err != nil {
-		return err
+		// A part that is in use stays as it was. A new one, as after a restart, is made of the copies.
+		if before != nil || len(present.copies) == 0 || k.dir == "" {
+			return err
+		}
+		if _, again := (&attempt{Keeper: k, lastGood: true}).make(p); again != nil {
+			return err
+		}
+		present.problem = err.Error() + ": the last good version is used"
 	}
-	if problem != "" {
-		k.blame(s, problem)
+	if present.problem != "" {
+		k.blame(s, present.problem)
 		return nil
 	}
 	s.problem.Store(nil)

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -108,5 +109,63 @@ func TestListenersShareAFile(t *testing.T) {
 	write("half")
 	if k.look(); a.text != "whole" {
 		t.Errorf("while the file is being written, the part has %q", a.text)
+	}
+}
+
+// picky judges its file only after it has read all of it.
+type picky struct{ part }
+
+func (p *picky) Make(read Read) (int, error) {
+	var text []byte
+	err := read(p.path, func(r io.Reader) (err error) {
+		text, err = io.ReadAll(r)
+		return err
+	})
+	switch {
+	case err != nil:
+		return 0, err
+	case string(text) == "a mistake":
+		return 0, errors.New("line 1 is wrong")
+	case string(text) == "a trap":
+		panic("a library has failed")
+	}
+	p.text = string(text)
+	return 1, nil
+}
+
+func TestTheLastGoodVersionOutlastsARestart(t *testing.T) {
+	for bad, warning := range map[string]string{"a mistake": "line 1 is wrong", "a trap": "because of a bug"} {
+		dir, path := t.TempDir(), filepath.Join(t.TempDir(), "rules")
+		save := func(text string) {
+			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		start := func() (*Keeper, *picky, error) {
+			k, p := NewKeeper(slog.New(slog.DiscardHandler), dir), &picky{part{path: path}}
+			err := k.Load(p)
+			k.Use([]Part{p})
+			return k, p, err
+		}
+		save(bad)
+		if _, _, err := start(); err == nil || !strings.Contains(err.Error(), warning) {
+			t.Errorf("%s without a good version: %v", bad, err)
+		}
+		save("good")
+		k, p, err := start()
+		if err != nil {
+			t.Fatal(err)
+		}
+		save(bad)
+		if err := k.Load(p); err == nil || p.text != "good" {
+			t.Errorf("%s while the node runs: it has %q, and the error is %v", bad, p.text, err)
+		}
+		k, p, err = start()
+		if got := k.Warnings(); err != nil || p.text != "good" || len(got) != 1 || !strings.Contains(got[0], warning) {
+			t.Errorf("%s after a restart: it has %q, warns %q, and the error is %v", bad, p.text, got, err)
+		}
+		if left, _ := os.ReadDir(dir); len(left) != 1 {
+			t.Errorf("%s: the folder of the copies has %v", bad, left)
+		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -168,6 +170,26 @@ func TestBadTermsAreRefusedWithTheirCause(t *testing.T) {
 				t.Error(diff)
 			}
 		})
+	}
+}
+
+// Only the engine finds this mistake, after the file was read.
+func TestAFileWithAWrongRegexKeepsNoNodeFromStarting(t *testing.T) {
+	dir, quiet, c := t.TempDir(), slog.New(slog.DiscardHandler), ordinary()
+	c.Files = []string{filepath.Join(t.TempDir(), "own.conf")}
+	for _, regex := range []string{"old", "(new"} {
+		if err := os.WriteFile(c.Files[0], []byte(`SecRule ARGS:a "`+regex+`" "id:1,deny"`), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		rules, err := Load(reload.NewKeeper(quiet, dir), quiet, c.Terms)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := &Step{Config: c}
+		s.Use(rules)
+		if v := s.firewall.judge(t.Context(), s, sent("/?a=old", "")); !v.refuses() {
+			t.Errorf("with %q in the file, the last good rule does not apply", regex)
+		}
 	}
 }
 
