@@ -70,10 +70,14 @@ func backendSlow() Scenario {
 selects the server. On a real cluster the server is not touched: each node delays the server's responses by that time.
 
 Judged: no new connection fails, the router keeps every next hop, and half of all connections are answered within
-50 ms, which shows that the slow server does not delay requests to the others.`,
+50 ms, which shows that the slow server does not delay requests to the others. Its own may take 200 ms longer.`,
 		Servers: true, Stays: true, Alike: true, Kind: ServerSlow, Inject: "slow", Revert: "fast",
 		Demands: func(p Plan) []oracle.Demand {
-			return []oracle.Demand{oracle.ServerSlow{Name: p.broken()[0], By: 40 * time.Millisecond}, oracle.HalfWithin{Limit: 50 * time.Millisecond}}
+			slow := p.broken()[0]
+			return []oracle.Demand{
+				oracle.ServerSlow{Name: slow, By: 40 * time.Millisecond},
+				oracle.HalfWithin{Limit: 50 * time.Millisecond, Server: slow, Extra: 200 * time.Millisecond},
+			}
 		},
 		Limits: nothingFails(), Segment: OnSegment{Story: alike},
 	}

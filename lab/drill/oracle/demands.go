@@ -102,18 +102,31 @@ func (j *judge) clean(step Step, limit, to time.Duration) (string, time.Duration
 
 // HalfWithin demands that half of the connections are answered within this time during the
 // fault. Something slow must not delay everything else.
-type HalfWithin struct{ Limit time.Duration }
+type HalfWithin struct {
+	Limit time.Duration
+	// The fault itself delays the connections of this node or server, so these may take Extra longer. Otherwise the
+	// verdict would depend on their share, which is a half with two of them, and all for the holder of a VIP.
+	Node, Server string
+	Extra        time.Duration
+}
 
 func (d HalfWithin) judge(j *judge, f span) (string, time.Duration, string, *Reason) {
-	took := j.answers(f, func(Probe) bool { return true })
+	delayed := func(p Probe) bool { return d.Node != "" && p.Node == d.Node || d.Server != "" && p.Backend == d.Server }
+	took := j.answers(f, func(p Probe) bool { return !delayed(p) })
+	for _, one := range j.answers(f, delayed) {
+		took = append(took, max(0, one-d.Extra))
+	}
 	if len(took) == 0 {
 		return "", 0, "", &Reason{Code: WindowEmpty, Message: "no probe was answered during the fault"}
 	}
-	wrong := ""
+	what, wrong := fmt.Sprintf("half of the new connections are answered within %v", d.Limit), ""
+	if d.Extra > 0 {
+		what += fmt.Sprintf(", not counting up to %v at %s", d.Extra, d.Node+d.Server)
+	}
 	if half := latencyOf(took).P50; half > d.Limit {
 		wrong = fmt.Sprintf("half took %v or more", round(half))
 	}
-	return fmt.Sprintf("half of the new connections are answered within %v", d.Limit), f.from, wrong, nil
+	return what, f.from, wrong, nil
 }
 
 // AsUsual demands that this share of the connections is answered during the fault within a

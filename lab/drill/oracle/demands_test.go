@@ -45,6 +45,18 @@ func TestDemands(t *testing.T) {
 			})
 		}
 	}
+	throughN2 := HalfWithin{Limit: 50 * time.Millisecond, Node: "n2", Extra: 120 * time.Millisecond}
+	mostAtN2 := func(by int64) func(h *History) {
+		return func(h *History) {
+			each(h, killAt, startAt, func(p *record.Probe) {
+				if p.Sequence%3 == 0 {
+					p.Node = "n3"
+				} else {
+					p.Node, p.Ended = "n2", p.Ended+by
+				}
+			})
+		}
+	}
 	out, second := ServersOut{Names: []string{"b2"}}, time.Second
 	for _, tc := range []struct {
 		name    string
@@ -104,15 +116,22 @@ func TestDemands(t *testing.T) {
 			h.Router = append(h.Router, NextHops{At: at(killAt + ms), Nodes: hops(3)})
 		}},
 
-		{name: "a few wait", demand: HalfWithin{50 * time.Millisecond}, plant: func(h *History) {
+		{name: "a few wait", demand: HalfWithin{Limit: 50 * time.Millisecond}, plant: func(h *History) {
 			each(h, killAt, startAt, func(p *record.Probe) {
 				if p.Sequence%3 == 0 {
 					p.Ended += 100 * ms
 				}
 			})
 		}},
-		{name: "most wait", demand: HalfWithin{50 * time.Millisecond}, wrong: "half took 101ms or more", plant: func(h *History) {
+		{name: "most wait", demand: HalfWithin{Limit: 50 * time.Millisecond}, wrong: "half took 101ms or more", plant: func(h *History) {
 			each(h, killAt, startAt, func(p *record.Probe) { p.Ended += 100 * ms })
+		}},
+		{name: "the delayed node has most connections", demand: throughN2, plant: mostAtN2(100 * ms)},
+		{name: "it takes longer than the delay explains", demand: throughN2, wrong: "half took 81ms or more", plant: mostAtN2(200 * ms)},
+		{name: "another node than the delayed one is slow", demand: HalfWithin{Limit: 50 * time.Millisecond, Node: "n1", Extra: time.Second}, wrong: "half took 101ms or more", plant: mostAtN2(100 * ms)},
+		{name: "the slow server is the only one", demand: HalfWithin{Limit: 50 * time.Millisecond, Server: "b1", Extra: 200 * time.Millisecond}, plant: func(h *History) {
+			each(h, killAt, startAt, func(p *record.Probe) { p.Backend = "b1" })
+			slow(100 * ms)(h)
 		}},
 		{name: "a server is slow", demand: ServerSlow{"b1", 40 * time.Millisecond}, plant: slow(50 * ms), silent: true},
 		{name: "a server was to be slow", demand: ServerSlow{"b1", 40 * time.Millisecond}, plant: slow(ms), invalid: []Code{FaultNotSeen}},
