@@ -258,10 +258,17 @@ func TestAnotherServerKnowsTheUsers(t *testing.T) {
 func TestNobodyPassesWithoutAnAnswerOfTheOtherServer(t *testing.T) {
 	config := oneListener(HTTP, Server{Name: "a", Address: webServer(t, telling), Weight: 1})
 	config.Listeners[0].Unrouted = []step.Step{auth.NewForward(auth.Forward{URL: "http://" + deadAddress(t).String(), Timeout: time.Second})}
-	p := start(t, config)
+	config.Listeners[0].HTTP.Log = true
+	out := new(lockedBuffer)
+	p := startWith(t, Options{AccessLog: accesslog.New(out)}, config)
 	if got := curl(t, "-w", "%{http_code}", "-o", "/dev/null", "http://"+listening(p)+"/"); got != "503" {
 		t.Errorf("the client gets %s", got)
 	}
+	proxytest.Eventually(t, "the cause is in the access log", func() bool {
+		return slices.ContainsFunc(out.lines(t), func(line map[string]any) bool {
+			return line["why"] == "auth-unanswered" && strings.Contains(fmt.Sprint(line["fields"]), "auth_error:dial tcp")
+		})
+	})
 }
 
 func TestCurlSendsAPassword(t *testing.T) {

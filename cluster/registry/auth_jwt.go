@@ -11,7 +11,8 @@ import (
 // 6750). The token must say when it expires. Set one of keys, public_keys and secrets.
 type JWTAuth struct {
 	// Keys is the address of the issuer's keys (JWKS, RFC 7517). They are fetched again every 10
-	// minutes, and when a token names a new one.
+	// minutes while tokens come, and when a token names a new one. A withdrawn key stops working within 25 minutes. While the issuer
+	// is down, the last keys stay in use.
 	Keys string `json:"keys" format:"http_url"`
 	// PublicKeys has the issuer's public keys or certificates in PEM, for an issuer that publishes none. A token
 	// may be signed with any of them, so list both the old and the new key during a rotation. Only the key of a

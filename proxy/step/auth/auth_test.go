@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/GehirnInc/crypt"
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
@@ -122,6 +123,31 @@ func TestHashesOfHTPasswd(t *testing.T) {
 		_, hash, _ := strings.Cut(strings.TrimSpace(string(line)), ":")
 		if !matches(hash, password) || matches(hash, password+"x") || matches(hash, "") {
 			t.Errorf("htpasswd %s makes %s, which is not understood", kind, hash)
+		}
+	}
+}
+
+func TestHashesOfOpenSSL(t *testing.T) {
+	path := proxytest.Program(t, "openssl", "openssl")
+	for _, kind := range []string{"-5", "-6"} {
+		for _, salt := range []string{"s", "sixteen.letters.", "rounds=1000$s", "rounds=5000$eight.ch", "rounds=1000$sixteen.letters."} {
+			line, err := exec.CommandContext(t.Context(), path, "passwd", kind, "-salt", salt, "secret").Output()
+			if err != nil {
+				t.Fatalf("openssl passwd %s: %v", kind, err)
+			}
+			if hash := strings.TrimSpace(string(line)); !matches(hash, "secret") || matches(hash, "secreT") {
+				t.Errorf("openssl makes %s, which is not understood", hash)
+			}
+		}
+	}
+}
+
+func TestAVeryLongPasswordIsNotHashed(t *testing.T) {
+	for length, want := range map[int]bool{511: true, 512: false} {
+		password := strings.Repeat("x", length)
+		hash := must(crypt.SHA256.New().Generate([]byte(password), []byte("$5$rounds=1000$sixteen.letters.")))
+		if matches(hash, password) != want {
+			t.Errorf("a password of %d bytes matches its hash: %v, want %v", length, !want, want)
 		}
 	}
 }

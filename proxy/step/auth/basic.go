@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"net/http"
 	"strings"
+	"unicode"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/step"
@@ -57,14 +58,14 @@ func (b *Basic) Request(r step.Request) step.Result {
 	if known && proven.has(c) {
 		return identified(name, b.header)
 	}
-	return inTurn(func() (func() step.Result, step.Refusal) {
+	return inTurn(func() (func() step.Result, step.Result) {
 		return func() step.Result {
 			if !matches(hash, password) || !known {
 				return step.Result{Refusal: b.refused}
 			}
 			proven.add(c)
 			return identified(name, b.header)
-		}, step.Refusal{}
+		}, step.Result{}
 	})
 }
 
@@ -79,6 +80,12 @@ func read(value []byte) (name, password string, ok bool) {
 		return "", "", false
 	}
 	return strings.Cut(string(text), ":")
+}
+
+// arrivesUnchanged reports whether a server reads a text in a header field as it is meant. Users can often choose their names
+// and claims. A line break would begin another field, and servers drop outer spaces, so "admin " would become "admin".
+func arrivesUnchanged(text string) bool {
+	return !strings.ContainsFunc(text, unicode.IsControl) && strings.Trim(text, " ") == text
 }
 
 // identified lets a request of a user pass. The server gets the name in header, which replaces any

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/pharos-lb/pharos/proxy/step"
 )
@@ -34,8 +33,7 @@ func (c *Certificates) Request(r step.Request) step.Result {
 	}
 	shown := state.VerifiedChains[0][0]
 	user := userOf(shown)
-	// A name with a line break could add a header field to the server's request.
-	if !c.fits(shown) || strings.ContainsFunc(user, unicode.IsControl) {
+	if !c.fits(shown) || !arrivesUnchanged(user) {
 		return step.Result{Refusal: notAllowed}
 	}
 	return identified(user, c.Header)

@@ -73,8 +73,10 @@ func TestTheUserOfACertificate(t *testing.T) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
-	evil := &x509.Certificate{Subject: pkix.Name{CommonName: "a\r\nX-Admin: yes"}}
-	if r := (&Certificates{}).Request(connected{state: &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{evil}}}}); r.Refusal.Status != 403 {
-		t.Error("a name with a line break passes")
+	for _, name := range []string{"a\r\nX-Admin: yes", "admin ", " admin"} {
+		evil := &x509.Certificate{Subject: pkix.Name{CommonName: name}}
+		if r := (&Certificates{}).Request(connected{state: &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{evil}}}}); r.Refusal.Status != 403 {
+			t.Errorf("the name %q passes", name)
+		}
 	}
 }

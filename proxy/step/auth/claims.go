@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"strconv"
 	"strings"
-	"unicode"
 
 	"github.com/pharos-lb/pharos/proxy/step"
 )
@@ -51,12 +50,12 @@ func (c claimSet) find(name string) any {
 	return at
 }
 
-// claimText returns a claim as the value of a header field. Users can often choose their claims, so it refuses texts that the
-// server would read as something else: a line break begins another field, a comma another item, and outer spaces are dropped.
+// claimText returns a claim as the value of a header field. It refuses texts that the server would read as something
+// else, such as an item of a list that has a comma.
 func claimText(claim any) (text string, ok bool) {
 	switch v := claim.(type) {
 	case string:
-		return v, !strings.ContainsFunc(v, unicode.IsControl) && strings.Trim(v, " ") == v
+		return v, arrivesUnchanged(v)
 	case json.Number:
 		return v.String(), true
 	case bool:

@@ -3,6 +3,7 @@ package auth
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -49,30 +50,39 @@ var unanswered = &step.Reason{Word: "auth-unanswered", Kind: "proxy_internal_err
 func (f *Forward) Request(r step.Request) step.Result {
 	fields := f.fields(r)
 	return step.Result{Wait: func(ctx context.Context) func(step.Request) step.Result {
-		ctx, cancel := context.WithTimeout(ctx, f.Timeout)
-		defer cancel()
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, f.URL, http.NoBody)
+		res, body, err := f.ask(ctx, fields)
 		if err != nil {
-			return refuse
-		}
-		req.Header = fields
-		// RoundTrip does not follow redirects. They are meant for the client, and lead it to the login page.
-		res, err := f.transport.RoundTrip(req)
-		if err != nil {
-			return refuse
-		}
-		defer func() { _ = res.Body.Close() }()
-		body, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
-		if err != nil {
-			return refuse
+			return func(step.Request) step.Result { return noAnswer(err) }
 		}
 		return func(r step.Request) step.Result { return f.answered(r, res, body) }
 	}}
 }
 
-// refuse rejects a request for which the authentication server gave no usable answer.
-func refuse(step.Request) step.Result {
-	return step.Result{Refusal: step.Refusal{Status: http.StatusServiceUnavailable, Reason: unanswered, RetryAfter: 1}}
+// ask returns the answer of the authentication server, whose body it has read and closed.
+func (f *Forward) ask(ctx context.Context, fields http.Header) (*http.Response, []byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, f.URL, http.NoBody)
+	if err != nil {
+		return nil, nil, err
+	}
+	req.Header = fields
+	// RoundTrip does not follow redirects. They are meant for the client, and lead it to the login page.
+	res, err := f.transport.RoundTrip(req)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer func() { _ = res.Body.Close() }()
+	body, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+	return res, body, err
+}
+
+// noAnswer refuses a request for which another server gave no usable answer. Only the access log gets the cause.
+func noAnswer(cause error) step.Result {
+	return step.Result{
+		Refusal: step.Refusal{Status: http.StatusServiceUnavailable, Reason: unanswered, RetryAfter: 1},
+		Log:     &step.Made{Edits: step.Edits{Set: []http1.Field{step.Field("auth_error", fmt.Sprintf("%.300s", cause))}}},
+	}
 }
 
 // fields returns the header for the authentication server. It has the client's fields, and fields that describe the request.

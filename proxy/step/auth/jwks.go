@@ -37,7 +37,9 @@ type keySet struct {
 	mu      sync.Mutex
 	keys    []jose.JSONWebKey
 	fetched time.Time // zero: never
-	tried   time.Time
+	tried   time.Time // when the last fetch began
+	ended   time.Time // when the last fetch ended
+	failure error     // why it failed; nil: it succeeded
 }
 
 // keySets has the key sets of the process by their addresses.
@@ -56,7 +58,7 @@ func keysAt(url string) *keySet {
 func (s *keySet) find(id string) ([]jose.JSONWebKey, error) {
 	found, age := s.match(id)
 	switch {
-	case len(found) == 0:
+	case len(found) == 0 || s.neglected():
 		if _, err, _ := s.flight.Do("", s.fetch); err != nil && age < 0 {
 			return nil, err
 		}
@@ -65,6 +67,14 @@ func (s *keySet) find(id string) ([]jose.JSONWebKey, error) {
 		s.flight.DoChan("", s.fetch) // the cached keys stay in use meanwhile
 	}
 	return found, nil
+}
+
+// neglected reports whether the issuer has not been asked for a long time. Only tokens cause a fetch, so the keys of a quiet route
+// can be weeks old, and a token must then wait for new ones. A failed fetch counts too, so that tokens do not wait for an issuer that is down.
+func (s *keySet) neglected() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Since(s.ended) > 2*refreshEvery
 }
 
 // match returns the keys with an ID, and their age. The age is -1 if no fetch has succeeded yet.
@@ -82,28 +92,28 @@ func (s *keySet) match(id string) (found []jose.JSONWebKey, age time.Duration) {
 	return found, time.Since(s.fetched)
 }
 
-// fetch fetches the keys, unless that has just been tried.
+// fetch fetches the keys. If that has just been tried, it returns the result of that attempt.
 func (s *keySet) fetch() (any, error) {
 	s.mu.Lock()
-	early := time.Since(s.tried) < fetchEvery
-	if !early {
-		s.tried = time.Now()
+	if time.Since(s.tried) < fetchEvery {
+		defer s.mu.Unlock()
+		return nil, s.failure
 	}
+	s.tried = time.Now()
 	s.mu.Unlock()
-	if early {
-		return nil, errTried
-	}
 	keys, err := s.get()
-	if err != nil {
-		return nil, fmt.Errorf("fetch the keys of %s: %w", s.url, err)
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.keys, s.fetched = keys, time.Now()
+	s.ended, s.failure = time.Now(), nil
+	if err != nil {
+		s.failure = fmt.Errorf("the issuer's keys cannot be fetched: %w", err)
+		return nil, s.failure
+	}
+	s.keys, s.fetched = keys, s.ended
 	return nil, nil
 }
 
-var errTried = errors.New("the last attempt to fetch the keys has just failed")
+var errNoKeySet = errors.New("the answer has no list named keys: use the address that the issuer gives as jwks_uri")
 
 func (s *keySet) get() ([]jose.JSONWebKey, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), fetchWithin)
@@ -117,14 +127,21 @@ func (s *keySet) get() ([]jose.JSONWebKey, error) {
 		return nil, err
 	}
 	defer func() { _ = res.Body.Close() }()
+	if to := res.Header.Get("Location"); to != "" && res.StatusCode/100 == 3 {
+		return nil, fmt.Errorf("the answer is a redirect, which is not followed: use the address %q", to)
+	}
 	if res.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("status %d", res.StatusCode)
+		return nil, fmt.Errorf("the answer has status %d", res.StatusCode)
 	}
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
 	if err := json.NewDecoder(io.LimitReader(res.Body, maxKeys)).Decode(&set); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("the answer is not a key set in JSON: %w", err)
+	}
+	// An empty list withdraws all keys. Other JSON, such as an error message with status 200, must not.
+	if set.Keys == nil {
+		return nil, errNoKeySet
 	}
 	var keys []jose.JSONWebKey
 	for _, text := range set.Keys {

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode"
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
@@ -82,7 +81,7 @@ func (j *JWT) Request(r step.Request) step.Result {
 	if known && time.Now().Before(who.until) {
 		return who.result()
 	}
-	return inTurn(func() (func() step.Result, step.Refusal) { return j.check(token, c) })
+	return inTurn(func() (func() step.Result, step.Result) { return j.check(token, c) })
 }
 
 // tokenOf returns the token of a request, or "". It looks in only one place, which must occur only once: a server that
@@ -123,18 +122,18 @@ func (j *JWT) places(fields []http1.Field) (n int) {
 func (who identity) result() step.Result { return step.Result{User: who.user, RequestEdits: who.edits} }
 
 // check fetches the key for a token if necessary, and returns the function that verifies the token.
-func (j *JWT) check(token string, c credentials) (verify func() step.Result, refused step.Refusal) {
+func (j *JWT) check(token string, c credentials) (verify func() step.Result, refused step.Result) {
 	algorithms := withPublicKeys
 	if len(j.Secrets) > 0 {
 		algorithms = withSecrets
 	}
 	parsed, err := jwt.ParseSigned(token, algorithms)
 	if err != nil {
-		return nil, badToken
+		return nil, step.Result{Refusal: badToken}
 	}
 	keys, err := j.keysFor(parsed.Headers[0].KeyID)
 	if err != nil {
-		return nil, step.Refusal{Status: http.StatusServiceUnavailable, Reason: unanswered, RetryAfter: 1}
+		return nil, noAnswer(err)
 	}
 	return func() step.Result {
 		for _, k := range keys {
@@ -144,7 +143,7 @@ func (j *JWT) check(token string, c credentials) (verify func() step.Result, ref
 			}
 		}
 		return step.Result{Refusal: badToken}
-	}, step.Refusal{}
+	}, step.Result{}
 }
 
 // keysFor returns the keys that may have signed a token. Configured keys have no IDs, so all of them are tried.
@@ -174,8 +173,7 @@ func (j *JWT) verify(token *jwt.JSONWebToken, key jose.JSONWebKey) (identity, bo
 		return identity{}, false
 	}
 	user, _ := all.values[j.Claim].(string)
-	// Many issuers let users choose their names, and a name with a line break could add a header field to the server's request.
-	if claims.Expiry == nil || claims.ValidateWithLeeway(expected, jwt.DefaultLeeway) != nil || user == "" || strings.ContainsFunc(user, unicode.IsControl) {
+	if claims.Expiry == nil || claims.ValidateWithLeeway(expected, jwt.DefaultLeeway) != nil || user == "" || !arrivesUnchanged(user) {
 		return identity{}, false
 	}
 	until := now.Add(provenFor)

@@ -119,6 +119,8 @@ func TestTokens(t *testing.T) {
 		{"of another issuer (4.1.1)", token(t, "one", jose.RS256, one, with(map[string]any{"iss": "https://evil.example"})), "unauthorized", true},
 		{"for another audience (4.1.3)", token(t, "one", jose.RS256, one, with(map[string]any{"aud": "shop"})), "unauthorized", true},
 		{"for a name that would add a field", token(t, "one", jose.RS256, one, with(map[string]any{"sub": "alice\r\nX-Role: admin"})), "unauthorized", true},
+		{"for a name that a server takes for another", token(t, "one", jose.RS256, one, with(map[string]any{"sub": "admin "})), "unauthorized", true},
+		{"for a name with a space in it", token(t, "one", jose.RS256, one, with(map[string]any{"sub": "Ann Lee"})), "Ann Lee", true},
 		{"for nobody", token(t, "one", jose.RS256, one, with(map[string]any{"sub": nil})), "unauthorized", true},
 	} {
 		if got, slow := ask(t, j, tt.authorization); got != tt.want || slow != tt.slow {

@@ -20,15 +20,14 @@ const maxWaiting = 500
 
 // inTurn makes a request wait for a check that needs much CPU time. prepare may wait for other
 // servers, and returns the check or a refusal.
-func inTurn(prepare func() (func() step.Result, step.Refusal)) step.Result {
+func inTurn(prepare func() (check func() step.Result, refused step.Result)) step.Result {
 	if waiting.Load() >= maxWaiting {
 		return step.Result{Refusal: tooMany}
 	}
 	waiting.Add(1)
 	return step.Result{Wait: func(ctx context.Context) func(step.Request) step.Result {
 		defer waiting.Add(-1)
-		check, refused := prepare()
-		result := step.Result{Refusal: refused}
+		check, result := prepare()
 		if check != nil {
 			select {
 			case checks <- struct{}{}:
