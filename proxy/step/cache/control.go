@@ -12,7 +12,7 @@ import (
 type control struct {
 	said                                            bool
 	noStore, noCache, private, public, onlyIfCached bool
-	mustRevalidate, proxyRevalidate                 bool
+	mustRevalidate, proxyRevalidate, mustUnderstand bool
 	maxAge, sharedMaxAge, minFresh                  int64 // seconds; unsaid: there is none
 	staleWhile, staleOnError                        int64 // the same (RFC 5861 sections 3 and 4)
 }
@@ -46,6 +46,8 @@ func (c *control) add(value []byte) {
 			c.mustRevalidate = true
 		case http1.EqualFold(name, "proxy-revalidate"):
 			c.proxyRevalidate = true
+		case http1.EqualFold(name, "must-understand"):
+			c.mustUnderstand = true
 		case http1.EqualFold(name, "stale-while-revalidate"):
 			c.staleWhile = seconds(argument)
 		case http1.EqualFold(name, "stale-if-error"):

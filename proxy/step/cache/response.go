@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -44,7 +43,7 @@ type entry struct {
 func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now time.Time) *entry {
 	e := &entry{status: head.Status}
 	c := noControl()
-	var age int64
+	age := int64(unsaid)
 	var expires []byte
 	var dated time.Time
 	expiring, validator := false, false
@@ -63,8 +62,9 @@ func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now tim
 			c.add(f.Value)
 		case s.Ignore != Ignore{} && http1.EqualFold(name, "x-accel-expires") && string(f.Value) == "0":
 			return nil // As with nginx, this is how a server protects a page if its other fields are ignored.
-		case http1.EqualFold(name, "age"):
-			age = seconds(f.Value)
+		case http1.EqualFold(name, "age") && age == unsaid: // Only the first of several values counts (section 5.1).
+			first, _ := cutElement(f.Value)
+			age = seconds(first)
 		case http1.EqualFold(name, "expires") && !s.Ignore.Expires:
 			expiring, expires = true, f.Value
 		case http1.EqualFold(name, "etag"), http1.EqualFold(name, "last-modified"):
@@ -75,6 +75,9 @@ func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now tim
 			}
 		}
 	}
+	if age == unsaid {
+		age = 0
+	}
 	if dated.IsZero() {
 		dated = now // RFC 9110 section 6.6.1
 	}
@@ -82,6 +85,7 @@ func (s *Step) judge(head *http1.Response, personal, cookies bool, sent, now tim
 	switch {
 	case c.noStore, c.private, c.noCache, personal && !e.forUsers,
 		head.Status < 200, head.Status == 206, head.Status == 304,
+		c.mustUnderstand && http.StatusText(head.Status) == "",
 		head.Body == http1.UntilEOF: // a truncated body could not be detected (section 3.3)
 		return nil
 	}
@@ -215,26 +219,6 @@ func appendSeconds(dst []byte, d time.Duration) []byte {
 }
 
 var nameAge, nameStatus = []byte("Age"), []byte("Cache-Status")
-
-// renewed returns e after a 304 response has confirmed it. The fields of that response replace the
-// stored fields with the same names (section 3.2).
-func (e *entry) renewed(by *http1.Response) *http1.Response {
-	var fields []http1.Field
-	for _, f := range by.Fields {
-		if f.Kind != http1.ContentLength {
-			fields = append(fields, f)
-		}
-	}
-	said := len(fields)
-	for _, f := range e.fields {
-		if f.Kind != http1.Date && !slices.ContainsFunc(fields[:said], func(one http1.Field) bool { return http1.EqualNames(one.Name, f.Name) }) {
-			fields = append(fields, f)
-		}
-	}
-	out := &http1.Response{}
-	out.Make(e.status, nil, fields, e.body.length, false)
-	return out
-}
 
 // describes reports whether a field belongs to a response with status 304 (RFC 9110 section
 // 15.4.5).
