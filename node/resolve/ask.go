@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,6 +28,9 @@ func ask(ctx context.Context, config *dns.ClientConfig, name string, q Question)
 	for range max(config.Attempts, 1) {
 		for _, server := range config.Servers {
 			response, err := exchange(ctx, query, server, timeout)
+			if err == nil && isReferral(response) {
+				err = errors.New("it only names other servers: allow this node to send it recursive queries, or use another one")
+			}
 			if err == nil {
 				switch response.Rcode {
 				case dns.RcodeSuccess:
@@ -48,6 +52,15 @@ func ask(ctx context.Context, config *dns.ClientConfig, name string, q Question)
 	return Answer{Err: last}
 }
 
+// isReferral reports whether a response only points to other name servers. It then says nothing about the name, although it looks like
+// one for a name without records of the type (RFC 2308 section 2.2).
+func isReferral(m *dns.Msg) bool {
+	has := func(kind uint16) bool {
+		return slices.ContainsFunc(m.Ns, func(r dns.RR) bool { return r.Header().Rrtype == kind })
+	}
+	return m.Rcode == dns.RcodeSuccess && len(m.Answer) == 0 && !m.Authoritative && !m.RecursionAvailable && has(dns.TypeNS) && !has(dns.TypeSOA)
+}
+
 // exchange sends a query to one server: over UDP, and over TCP if the answer is too long for that
 // (RFC 7766 5).
 func exchange(ctx context.Context, query *dns.Msg, server string, timeout time.Duration) (*dns.Msg, error) {
@@ -60,7 +73,8 @@ func exchange(ctx context.Context, query *dns.Msg, server string, timeout time.D
 		query = plain
 		response, _, err = client.ExchangeContext(ctx, query, server)
 	}
-	if err == nil && response.Truncated {
+	// Some servers cut a long answer in the middle of a record, so that it cannot be read.
+	if response != nil && response.Id == query.Id && response.Truncated {
 		client.Net = "tcp"
 		response, _, err = client.ExchangeContext(ctx, query, server)
 	}

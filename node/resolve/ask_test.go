@@ -61,6 +61,13 @@ func says(code int, lines ...string) dns.HandlerFunc {
 
 func silence(dns.ResponseWriter, *dns.Msg) {}
 
+// refers answers as a server that does no recursion for this client.
+func refers(w dns.ResponseWriter, query *dns.Msg) {
+	m := new(dns.Msg).SetReply(query)
+	m.Ns = []dns.RR{&dns.NS{Hdr: dns.RR_Header{Name: ".", Rrtype: dns.TypeNS, Class: dns.ClassINET}, Ns: "root.example."}}
+	_ = w.WriteMsg(m)
+}
+
 func TestNameServers(t *testing.T) {
 	good := says(dns.RcodeSuccess, "app.internal. 30 IN A 10.0.0.2", "app.internal. 20 IN A 10.0.0.1", "app.internal. 30 IN A 10.0.0.2")
 	var many []string
@@ -82,6 +89,18 @@ func TestNameServers(t *testing.T) {
 		{"no such name", []dns.HandlerFunc{says(dns.RcodeNameError)}, nil, "", "app.internal. does not exist", true},
 		{"the first server fails", []dns.HandlerFunc{says(dns.RcodeServerFailure), good}, records("10.0.0.1", "10.0.0.2"), "20s", "", false},
 		{"the first server is silent", []dns.HandlerFunc{silence, good}, records("10.0.0.1", "10.0.0.2"), "20s", "", false},
+		{"the first server only names others", []dns.HandlerFunc{refers, good}, records("10.0.0.1", "10.0.0.2"), "20s", "", false},
+		{"all servers only name others", []dns.HandlerFunc{refers}, nil, "", "it only names other servers", false},
+		{"an answer that is cut in a record", []dns.HandlerFunc{func(w dns.ResponseWriter, query *dns.Msg) {
+			if !overUDP(w) {
+				good(w, query)
+				return
+			}
+			m := new(dns.Msg).SetReply(query)
+			m.Truncated, m.Answer = true, []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: "app.internal.", Rrtype: dns.TypeA}, A: net.IPv4(10, 0, 0, 1)}}
+			whole, _ := m.Pack()
+			_, _ = w.Write(whole[:len(whole)-2])
+		}}, records("10.0.0.1", "10.0.0.2"), "20s", "", false},
 		{"all servers refuse", []dns.HandlerFunc{says(dns.RcodeRefused)}, nil, "", "it answered REFUSED", false},
 		{"an answer to another question", []dns.HandlerFunc{func(w dns.ResponseWriter, query *dns.Msg) {
 			query.Question[0].Name = "bank.example."
