@@ -9,6 +9,8 @@ import (
 	"net"
 	"os"
 	"time"
+
+	"github.com/pharos-lb/pharos/proxy/tls/pemfile"
 )
 
 // Syslog says where a syslog server is, and what it is told.
@@ -41,7 +43,7 @@ func (c Syslog) dial(ctx context.Context) (net.Conn, error) {
 	}
 	terms := &tls.Config{MinVersion: tls.VersionTLS12}
 	if c.CA != "" {
-		pem, err := os.ReadFile(c.CA)
+		pem, err := pemfile.Read(c.CA)
 		if err != nil {
 			return nil, fmt.Errorf("read the certificates for the syslog server: %w", err)
 		}
@@ -51,13 +53,25 @@ func (c Syslog) dial(ctx context.Context) (net.Conn, error) {
 		}
 	}
 	if c.Certificate != "" {
-		own, err := tls.LoadX509KeyPair(c.Certificate, c.Key)
+		own, err := c.ownCertificate()
 		if err != nil {
 			return nil, fmt.Errorf("read the certificate to show to the syslog server: %w", err)
 		}
 		terms.Certificates = []tls.Certificate{own}
 	}
 	return (&tls.Dialer{Config: terms}).DialContext(ctx, "tcp", c.Address)
+}
+
+func (c Syslog) ownCertificate() (tls.Certificate, error) {
+	chain, err := pemfile.Read(c.Certificate)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := pemfile.Read(c.Key)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(chain, key)
 }
 
 // info is the severity of all lines (RFC 5424 section 6.2.1).

@@ -374,7 +374,12 @@ func TestABrokenCertificateOfAnAuthorityIsNoticed(t *testing.T) {
 	for _, tt := range []struct {
 		text []byte
 		want string
-	}{{slices.Concat(chain, key), ""}, {slices.Concat(chain, broken, key), "certificate 2 cannot be read"}} {
+	}{
+		{slices.Concat(chain, key), ""},
+		{slices.Concat([]byte("\uFEFF"), chain[:len(chain)-1], key), ""},
+		{slices.Concat(chain, broken, key), "certificate 2 cannot be read"},
+		{slices.Concat(key, chain, chain[:99]), "web.pem has PEM that cannot be read: block 3 is cut off"},
+	} {
 		if err := os.WriteFile(path, tt.text, 0o600); err != nil {
 			t.Fatal(err)
 		}

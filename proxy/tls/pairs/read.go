@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/proxy/tls"
+	"github.com/pharos-lb/pharos/proxy/tls/pemfile"
 )
 
 // Source says where certificates are on the node. It has either Chain or Directory.
@@ -97,7 +98,7 @@ func readFile(path string) ([]byte, error) {
 	case info.Size() > maxFile:
 		return nil, fmt.Errorf("%s has more than %d bytes", path, maxFile)
 	}
-	return os.ReadFile(path)
+	return pemfile.Read(path)
 }
 
 // read reads the files of a pair.

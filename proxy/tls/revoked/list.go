@@ -12,6 +12,11 @@ import (
 	"math/big"
 	"slices"
 	"time"
+
+	"golang.org/x/crypto/cryptobyte"
+	tag "golang.org/x/crypto/cryptobyte/asn1"
+
+	"github.com/pharos-lb/pharos/proxy/tls/pemfile"
 )
 
 // serial is a certificate's serial number. RFC 5280 section 4.1.2.2 allows 20 bytes; a longer one
@@ -54,11 +59,11 @@ var (
 
 // split returns the lists of a text in PEM, or the one in DER.
 func split(data []byte) (lists [][]byte, err error) {
-	if !bytes.Contains(data, []byte("-----BEGIN ")) {
-		if len(data) == 0 || data[0] != 0x30 { // an ASN.1 sequence
-			return nil, errors.New("has no revocation list in PEM (-----BEGIN X509 CRL-----) or DER")
-		}
+	if !bytes.Contains(data, []byte("-----BEGIN ")) && len(data) > 0 && data[0] == 0x30 { // an ASN.1 sequence
 		return [][]byte{data}, nil
+	}
+	if data, err = pemfile.Clean(data); err != nil {
+		return nil, err
 	}
 	for {
 		var block *pem.Block
@@ -71,7 +76,7 @@ func split(data []byte) (lists [][]byte, err error) {
 		lists = append(lists, block.Bytes)
 	}
 	if len(lists) == 0 {
-		return nil, errors.New("has PEM that cannot be read")
+		return nil, errors.New("has no revocation list in PEM (-----BEGIN X509 CRL-----) or DER")
 	}
 	return lists, nil
 }
@@ -79,7 +84,7 @@ func split(data []byte) (lists [][]byte, err error) {
 // parse reads a list in DER and verifies it (RFC 5280 section 6.3.3). It returns the number of its
 // authority.
 func parse(der []byte, authorities []*x509.Certificate) (*list, int, error) {
-	crl, err := x509.ParseRevocationList(der)
+	crl, err := parseAnyVersion(der)
 	if err != nil {
 		return nil, 0, errors.New("cannot be read as a revocation list (RFC 5280 section 5)")
 	}
@@ -112,6 +117,35 @@ func parse(der []byte, authorities []*x509.Certificate) (*list, int, error) {
 		l.revoked[serialOf(e.SerialNumber)] = struct{}{}
 	}
 	return l, by, nil
+}
+
+// parseAnyVersion also reads a list of version 1, which "openssl ca" writes unless its configuration has crlnumber or
+// crl_extensions. Package x509 refuses it, although it only lacks the version and the extensions (RFC 5280 section 5.1.2.1).
+func parseAnyVersion(der []byte) (*x509.RevocationList, error) {
+	var signature, signed, fields cryptobyte.String
+	if all := cryptobyte.String(der); !all.ReadASN1(&signature, tag.SEQUENCE) || !signature.ReadASN1Element(&signed, tag.SEQUENCE) {
+		return x509.ParseRevocationList(der)
+	}
+	if element := signed; !element.ReadASN1(&fields, tag.SEQUENCE) || fields.PeekASN1Tag(tag.INTEGER) {
+		return x509.ParseRevocationList(der)
+	}
+	var b cryptobyte.Builder
+	b.AddASN1(tag.SEQUENCE, func(b *cryptobyte.Builder) {
+		b.AddASN1(tag.SEQUENCE, func(b *cryptobyte.Builder) {
+			b.AddASN1Int64(1) // This number stands for version 2.
+			b.AddBytes(fields)
+		})
+		b.AddBytes(signature)
+	})
+	newer, err := b.Bytes()
+	if err != nil {
+		return nil, err
+	}
+	crl, err := x509.ParseRevocationList(newer)
+	if err == nil {
+		crl.RawTBSRevocationList = signed // The authority has signed the original.
+	}
+	return crl, err
 }
 
 // authorityOf returns the number of the authority that has signed a list.

@@ -229,6 +229,7 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"nothing", []byte("\n"), "has no revocation list"},
 		{"a certificate", ca.pem(), `has a PEM block "CERTIFICATE"`},
 		{"broken PEM", []byte("-----BEGIN X509 CRL-----\nMII"), "has PEM that cannot be read"},
+		{"a second list that is cut off", append(inPEM(ca.revokes(t, nil)), inPEM(ca.revokes(t, nil))[:99]...), "block 2 is cut off"},
 		{"broken DER", inPEM(ca.revokes(t, nil)[:50]), "list 1 cannot be read"},
 		{"of another authority", inPEM(ca.revokes(t, nil), other.revokes(t, nil)), "list 2 was issued by CN=other, which is not an authority in client_ca"},
 		{"of a namesake", inPEM(namesake.revokes(t, nil)), "list 1 has no valid signature of CN=ca"},

@@ -1,0 +1,49 @@
+// Package pemfile reads files in PEM (RFC 7468) as people and programs save them. Package pem skips each block that it cannot
+// read. So without this package, a file that is cut off looks like a shorter chain, or like fewer revocation lists.
+package pemfile
+
+import (
+	"bytes"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+)
+
+var (
+	begin = []byte("-----BEGIN ")
+	// mark is the byte order mark of UTF-8. In files that were joined, it stands before any block.
+	mark = []byte("\uFEFF")
+)
+
+// Clean returns a text in which package pem finds every block. It returns an error if a block is damaged. The error
+// has no part of the text, and is meant to follow the name of the file.
+func Clean(text []byte) ([]byte, error) {
+	if bytes.HasPrefix(text, []byte{0xff, 0xfe}) || bytes.HasPrefix(text, []byte{0xfe, 0xff}) {
+		return nil, errors.New("is saved as UTF-16: save it as ASCII or UTF-8")
+	}
+	text = bytes.ReplaceAll(text, mark, nil)
+	// The command cat joins two markers if the first file lacks its last line end.
+	text = bytes.ReplaceAll(text, []byte("----------BEGIN "), []byte("-----\n-----BEGIN "))
+	// A marker that does not begin its line is text, as in a block that was commented out.
+	parts := bytes.Split(append([]byte("\n"), text...), append([]byte("\n"), begin...))
+	for i, part := range parts[1:] {
+		if block, _ := pem.Decode(slices.Concat(begin, part, []byte("\n"))); block == nil {
+			return nil, fmt.Errorf("has PEM that cannot be read: block %d is cut off or damaged", i+1)
+		}
+	}
+	return text, nil
+}
+
+// Read returns the contents of a file as [Clean] does. The error names the file.
+func Read(path string) ([]byte, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	if text, err = Clean(text); err != nil {
+		return nil, fmt.Errorf("%s %w", path, err)
+	}
+	return text, nil
+}
