@@ -3,6 +3,7 @@ package step
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"strings"
 	"sync"
 
@@ -77,7 +78,14 @@ func (v *reversal) appendLocation(dst, location []byte) []byte {
 			path = append([]byte("/"), path...)
 		}
 	}
-	return v.appendPath(dst, path)
+	at := len(dst)
+	dst = v.appendPath(dst, path)
+	// Browsers read //a.example and /\a.example as another host, and ignore tabs. A client can choose such a path for a
+	// redirect that adds a final slash. With a dot segment in front, it stays a path, and means the same.
+	if made := dst[at:]; len(made) > 1 && made[0] == '/' && strings.IndexByte("/\\\t", made[1]) >= 0 && !bytes.Equal(made, location) {
+		dst = slices.Insert(dst, at, '/', '.')
+	}
+	return dst
 }
 
 // sameHost reports whether two hosts are the same. A port matters if both have one.
