@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
 // fileTTL is how often a file with servers is read.
@@ -20,7 +21,7 @@ func readServers(path string) Answer {
 	if err != nil {
 		return Answer{Err: err}
 	}
-	records, err := parseServers(string(text))
+	records, err := parseServers(string(registry.PlainText(text)))
 	if err != nil {
 		return Answer{Err: fmt.Errorf("%s: %w", path, err)}
 	}
@@ -32,7 +33,7 @@ func readServers(path string) Answer {
 func parseServers(text string) ([]Record, error) {
 	var all []Record
 	number := 0
-	for line := range strings.Lines(strings.TrimPrefix(text, "\uFEFF")) {
+	for line := range strings.Lines(text) {
 		number++
 		line, _, _ = strings.Cut(line, "#")
 		fields := strings.Fields(line)

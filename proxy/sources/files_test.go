@@ -18,6 +18,9 @@ func TestFilesAsTheyAreSaved(t *testing.T) {
 	for _, tt := range []struct{ name, file, want string }{
 		{"one a line", "10.0.0.0/8\n192.0.2.7\n2001:db8::/32\n", ""},
 		{"by Windows", "\uFEFF10.0.0.0/8\r\n192.0.2.7\r\n\r\n2001:db8::/32", ""},
+		{"with CR alone", "# ours\r10.0.0.0/8\r192.0.2.7\r\r2001:db8::/32\r", ""},
+		{"joined", "\uFEFF10.0.0.0/8\r\n\uFEFF192.0.2.7\r\n2001:db8::/32", ""},
+		{"the number of a line", "# ours\r\n\r\r\n<html>", "line 4 has no network"},
 		{"with comments", "# ours\n10.0.0.0/8 # all of them\n192.0.2.7 ; SBL1\n ; more\n\t2001:db8::/32\n", ""},
 		{"ranges", "10.0.0.0-10.255.255.255\n192.0.2.7 - 192.0.2.7\n2001:db8:: - 2001:db8:ffff:ffff:ffff:ffff:ffff:ffff", ""},
 		{"bits beyond the length", "10.1.2.3/8\n192.0.2.7/32\n2001:db8::7/32", ""},

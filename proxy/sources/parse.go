@@ -28,11 +28,9 @@ func (e *LineError) Error() string { return fmt.Sprintf("line %d %s", e.Line, e.
 // blanks, any line ends, a byte order mark, and networks with bits set beyond their length.
 func read(r io.Reader, to *lists, v verdict) error {
 	in := bufio.NewScanner(r)
+	in.Split(scanLines)
 	for line := 1; in.Scan(); line++ {
-		b := in.Bytes()
-		if line == 1 {
-			b = bytes.TrimPrefix(b, []byte("\uFEFF"))
-		}
+		b := bytes.TrimPrefix(in.Bytes(), []byte("\uFEFF")) // Files that were joined have it in later lines too.
 		if i := bytes.IndexAny(b, "#;"); i >= 0 {
 			b = b[:i]
 		}
@@ -52,6 +50,15 @@ func read(r io.Reader, to *lists, v verdict) error {
 		return errors.New("has a line that is too long for a network")
 	}
 	return in.Err()
+}
+
+// scanLines is [bufio.ScanLines] for which a CR alone also ends a line. Otherwise a comment would hide all networks after it.
+func scanLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
+	i := bytes.IndexAny(data, "\r\n")
+	if i >= 0 && i+1 < len(data) && data[i] == '\r' && data[i+1] != '\n' {
+		return i + 1, data[:i], nil
+	}
+	return bufio.ScanLines(data, atEOF)
 }
 
 // parse reads one network. problem is empty if it is one.

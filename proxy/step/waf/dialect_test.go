@@ -26,6 +26,15 @@ func TestSetenvHoldsForOneRequest(t *testing.T) {
 	}
 }
 
+func TestRulesWithEachKindOfLineEnd(t *testing.T) {
+	for _, end := range []string{"\n", "\r\n", "\r"} {
+		got := statements(strings.Join([]string{"# ours", `SecAction \`, `"id:1"`, ""}, end))
+		if len(got) != 1 || got[0] != (statement{text: `SecAction "id:1"`, line: 2}) {
+			t.Errorf("with %q: %+v", end, got)
+		}
+	}
+}
+
 func TestAPanicOfTheEngineIsAnError(t *testing.T) {
 	// forEngine keeps this directive from the engine. If a later coraza accepts it, that code can go.
 	if _, err := compile("SecAction \"id:1,pass\"\nSecRuleRemoveByMsg a"); err == nil || !strings.Contains(err.Error(), "the rule engine has failed") {

@@ -16,9 +16,12 @@ type statement struct {
 	file string // empty: in the configuration
 }
 
+// lineEnds also takes a CR alone for a line end. Otherwise a comment would hide all rules after it.
+var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+
 // statements splits a text. A line that ends with a backslash goes on in the next one.
 func statements(text string) (all []statement) {
-	text = strings.TrimPrefix(text, "\uFEFF")
+	text = lineEnds.Replace(strings.TrimPrefix(text, "\uFEFF"))
 	open := false
 	for i, line := range strings.Split(text, "\n") {
 		line = strings.TrimSpace(line)
