@@ -102,7 +102,7 @@ func (p *effects) respond(x *exchange, res *http1.Response) (status int) {
 	}
 	limited := bandwidth != nil && (res.Body != http1.Length || res.ContentLength > bandwidth.Rate+bandwidth.After)
 	if res.Body != http1.NoBody && (slow || limited) {
-		p.offload = &offload{x: x, p: p, slow: slow}
+		p.offload = &offload{x: x, p: p, loop: x.w.loop, slow: slow}
 		if limited {
 			p.offload.limit(bandwidth)
 		}

@@ -1,9 +1,8 @@
 package l7
 
 import (
-	"github.com/pharos-lb/pharos/proxy/cores"
+	"github.com/pharos-lb/pharos/proxy/l7/engine"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
-	"github.com/pharos-lb/pharos/proxy/step"
 )
 
 // offload lets slow steps change the body of a response on a goroutine, so that the loop does not wait. Bytes that
@@ -13,22 +12,36 @@ import (
 type offload struct {
 	x       *exchange
 	p       *effects
-	slow    bool   // The steps need a goroutine.
-	busy    bool   // a goroutine works, or its output waits for the throttle
-	posted  bool   // begin will be called
-	working int    // number of bytes that it works on
-	in      []byte // the bytes that have arrived meanwhile
-	spare   []byte // memory for in
-	ended   bool   // the body is complete, and only the trailer follows
+	loop    engine.Loop
+	slow    bool // The steps need a goroutine.
+	busy    bool // a goroutine works, or its output waits for the throttle
+	posted  bool // begin will be called
+	working int  // number of bytes that it works on
+	next    *job // It has the bytes that have arrived meanwhile. It may be nil.
+	sent    *job // Without slow steps, this is the previous job, whose input may still wait for the throttle.
+	ended   bool // the body is complete, and only the trailer follows
 	trailer []http1.Field
 
 	throttle *throttle // It is nil if the bandwidth has no limit.
 }
 
-// newEfforts returns the semaphore that limits the goroutines which work on bodies.
-func newEfforts() chan struct{} { return make(chan struct{}, cores.BesideLoops()) }
+func (a *offload) pending() int { return a.working + a.arrived() }
 
-func (a *offload) pending() int { return a.working + len(a.in) }
+// arrived returns the number of bytes that the steps have not been given yet.
+func (a *offload) arrived() int {
+	if a.next == nil {
+		return 0
+	}
+	return len(a.next.in)
+}
+
+// nextJob returns the job that collects the bytes which arrive.
+func (a *offload) nextJob() *job {
+	if a.next == nil {
+		a.next = newJob(a)
+	}
+	return a.next
+}
 
 // changing reports whether steps have a part of the response's body that the client has not
 // been sent yet.
@@ -40,17 +53,18 @@ func (a *answer) changing() bool {
 // take buffers a piece of the server's body. The work begins after the loop's present round, since the end often
 // follows at once, and one large piece costs much less than several small ones.
 func (a *offload) take(b []byte) {
-	a.in = append(a.in, b...)
+	j := a.nextJob()
+	j.in = append(j.in, b...)
 	if !a.busy && !a.posted {
 		a.posted = true
-		a.x.w.loop.Post(a.begin)
+		a.loop.Post(a.begin)
 	}
 }
 
 // begin begins to work, unless the exchange has ended meanwhile.
 func (a *offload) begin() {
 	a.posted = false
-	if a.x.steps.effects == a.p && a.p.offload == a && len(a.in) > 0 {
+	if a.x.steps.effects == a.p && a.p.offload == a && a.arrived() > 0 {
 		a.work()
 	}
 }
@@ -63,28 +77,28 @@ func (a *offload) end(trailer []http1.Field) {
 
 // work gives the buffered bytes to a goroutine, unless one is already working.
 func (a *offload) work() {
-	if a.busy || len(a.in) == 0 && !a.ended {
+	if a.busy || a.arrived() == 0 && !a.ended {
 		return
 	}
-	b, last, loop, efforts := a.in, a.ended, a.x.w.loop, a.x.w.efforts
-	a.busy, a.working, a.in = true, len(b), a.spare[:0]
-	if !a.slow {
-		out, refused := a.p.response.next(b, last)
-		loop.Post(func() { a.worked(b, out, last, refused) }) // It can end the exchange, which the caller still uses.
-		return
+	j := a.nextJob()
+	j.last = a.ended
+	a.busy, a.working, a.next, a.sent = true, len(j.in), a.sent, nil
+	if a.slow {
+		a.x.w.jobs.add(j)
+	} else {
+		j.run() // It posts its result, since that can end the exchange, which the caller still uses.
 	}
-	go func() {
-		efforts <- struct{}{}
-		out, refused := a.p.response.next(b, last)
-		<-efforts
-		loop.Post(func() { a.worked(b, out, last, refused) })
-	}()
 }
 
-// worked sends the steps' output to the client. The parameter b is their input.
-func (a *offload) worked(b, out []byte, last bool, refused *step.Refusal) {
-	x := a.x
-	a.busy, a.working, a.spare = false, 0, reclaimScratch(b)
+// worked sends the steps' output to the client.
+func (a *offload) worked(j *job) {
+	x, out, last, refused := a.x, j.out, j.last, j.refused
+	a.busy, a.working = false, 0
+	if a.slow {
+		j.release()
+	} else {
+		j.in, a.sent = reclaimScratch(j.in), j
+	}
 	if x.steps.effects != a.p {
 		return // the exchange has ended meanwhile
 	}

@@ -2,11 +2,14 @@ package l7
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/pharos-lb/pharos/lab/bubble"
+	"github.com/pharos-lb/pharos/proxy/cores"
+	"github.com/pharos-lb/pharos/proxy/l7/engine/inmem"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/step"
@@ -203,5 +206,46 @@ func TestAServerWaitsForASlowStep(t *testing.T) {
 		if n := strings.Count(got.String(), "A"); n != 1000000 {
 			t.Errorf("the client got %d bytes", n)
 		}
+	})
+}
+
+// Responses share the goroutines and the buffers. The second round gets the buffers of the first.
+func TestBodiesWaitForAGoroutineAndStayApart(t *testing.T) {
+	laboring(t, func(r *rig, proceed func()) {
+		clients := make([]*inmem.Peer, cores.BesideLoops()+3)
+		for i := range clients {
+			clients[i] = r.client()
+			clients[i].Write(get)
+			r.loop.Run()
+			r.server(t, i).Write("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
+			r.loop.Run()
+			clients[i].Read()
+		}
+		for round, word := range []string{"first", "next"} {
+			chunk := func(i int) string { return fmt.Sprintf("%x\r\n%s%03d\r\n", len(word)+3, word, i) }
+			for i := range clients {
+				r.server(t, i).Write(chunk(i))
+				r.loop.Run()
+			}
+			synctest.Wait()
+			if n := r.w.jobs.running; n != cores.BesideLoops() {
+				t.Errorf("round %d: %d goroutines work, want %d", round, n, cores.BesideLoops())
+			}
+			for range clients {
+				proceed()
+			}
+			for i, c := range clients {
+				if got, want := c.Read(), strings.ToUpper(chunk(i)); got != want {
+					t.Errorf("round %d: client %d got %q, want %q", round, i, got, want)
+				}
+			}
+			if n := r.w.jobs.running; n != 0 {
+				t.Errorf("round %d: %d goroutines stay although no job waits", round, n)
+			}
+		}
+		for _, c := range clients {
+			c.Abort()
+		}
+		r.loop.Run()
 	})
 }

@@ -43,10 +43,8 @@ type shared struct {
 	handshakes *secure.Handshakes
 	timeouts   Timeouts
 	// windows is the memory budget from which HTTP/2 flow-control windows grow.
-	windows *http2.Windows
-	// efforts limits how many goroutines transform bodies at a time, so that the loops do not wait for
-	// a processor.
-	efforts  chan struct{}
+	windows  *http2.Windows
+	jobs     jobQueue      // Slow steps transform the bodies of responses here.
 	reads    chan struct{} // bounds how many files are read at a time, since each takes a thread
 	open     atomic.Int64  // client connections
 	gathered atomic.Int64  // bytes of requests that steps look at before a server gets them
@@ -127,8 +125,8 @@ func newWorker(s *shared, loop engine.Loop) *worker {
 		muxes:          make(map[*pool.Server]*muxes),
 		responseLimits: http1.ResponseLimits(),
 	}
-	if s.efforts == nil {
-		s.efforts, s.reads = newEfforts(), make(chan struct{}, maxReads)
+	if s.reads == nil {
+		s.reads = make(chan struct{}, maxReads)
 	}
 	if s.handshakes != nil {
 		w.tls = secure.NewLoop(loop, s.handshakes)
