@@ -95,6 +95,11 @@ func sums() []shape {
 		{"hosts", h, httpListen + "<acl a# hdr(host) -i h#.example\nuse_backend b# if a#\n><backend b#\nhttp-request set-header X-A a#\nserver a @:80\n>"},
 		{"rules of each host", h, hosting},
 		{"rules of each path", h, httpListen + "<http-request set-header X-A a# if { path_beg /p#/ }\n>"},
+		{"rules of each domain", h, httpListen + "<http-request set-header X-A a# if { hdr_dom(host) -i h#.example }\n>"},
+		{"rules of each network", h, httpListen + "<http-request set-header X-A a# if { src @ }\n>"},
+		{"rules of each tenant", h, httpListen + "<http-request set-header X-A a# if { hdr(x-tenant) t# }\n>"},
+		{"new paths", h, httpListen + "<http-request set-path /n# if { path /p# }\n>"},
+		{"new prefixes", h, httpListen + "<http-request replace-path ^/p#/(.*) /n#/\\1\n>"},
 		{"renamed hosts", h, httpListen + "<http-request set-header Host n#.example if { hdr(host) -i h#.example }\n>"},
 		{"ports", h, "<frontend f#\nbind :#\ndefault_backend b#\nbackend b#\nserver a @:80 check\n>"},
 		{"local ports", h, "<listen f#\nbind 127.0.0.1:#\nserver a @:80 check\n>"},
@@ -192,11 +197,14 @@ func TestLongListsForConnectionsConvertWhole(t *testing.T) {
 }
 
 // Each of these rules can apply to the result of an earlier one, so not even the routes of the first rule get complete.
-func TestTooManyCombinationsAreReportedAtTheFirstRuleWithoutItsRoutes(t *testing.T) {
-	_, lost := losses(t, shape{text: httpListen + "<http-request replace-path ^/p#/(.*) /n#/\\1\n>"}.with(1000))
-	i := slices.IndexFunc(lost, func(e convert.Entry) bool { return strings.Contains(e.Note, "from this line on") })
-	if i < 0 || !strings.Contains(lost[i].Text, "/p1000/") {
-		t.Errorf("the report does not name the first rule: %.500v", lost)
+// The report once called all later lines converted.
+func TestTooManyCombinationsAreReportedAtEachRuleWithoutItsRoutes(t *testing.T) {
+	_, lost := losses(t, shape{text: httpListen + "<http-request replace-path /p#/(.*) /n#/\\1\n>http-request deny if { path /admin }\n"}.with(1000))
+	if len(lost) != 1001 || !strings.Contains(lost[0].Note, "from this line on") || !strings.Contains(lost[0].Text, "/p1000/") {
+		t.Fatalf("%d lines are lost, want each rule, and the reason at the first one: %v", len(lost), lost[:min(2, len(lost))])
+	}
+	if last := lost[1000]; !strings.Contains(last.Note, "missing from file:6 on") {
+		t.Errorf("the last rule does not name the first one: %v", last)
 	}
 }
 

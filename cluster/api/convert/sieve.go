@@ -1,15 +1,14 @@
 package convert
 
-import (
-	"slices"
-	"strings"
-)
+import "slices"
 
 // Sieve skips the rules of a long list that cannot apply to a request. A converter follows the requests of each rule
 // through all later rules, so without it the work would grow with the square of their number.
+//
+// It looks at one text of the request, such as the path, of which the converter knows how it can begin.
 type Sieve[T any] struct {
-	// KeysOf returns the keys of which a request needs one for a rule to apply. It returns nil if the rule may apply to any request.
-	KeysOf func(T) []string
+	// BeginningsOf returns how the text can begin if a rule applies. It returns nil if the rule may apply to any text.
+	BeginningsOf func(T) []string
 
 	lists map[*T]*sieved // The key is the last element, which a list shares with its tails.
 }
@@ -18,12 +17,13 @@ type Sieve[T any] struct {
 type sieved struct {
 	length int
 	forAll []int
-	byKey  map[string][]int
+	equal  map[string][]int // These rules have the key as a beginning.
+	longer map[string][]int // These rules have a longer beginning, which starts with the key.
 }
 
-// Skip returns how many rules at the beginning of a list cannot apply to a request with these keys, and how many keys of
-// rules it had to read for that. The list must not change between two calls.
-func (s *Sieve[T]) Skip(rules []T, keys []string) (skip, read int) {
+// Skip returns how many rules at the front of a list cannot apply to a text that has one of the known beginnings. read is
+// the number of rules and bytes that it had to look at. The list must not change between two calls.
+func (s *Sieve[T]) Skip(rules []T, known []string) (skip, read int) {
 	if len(rules) == 0 {
 		return 0, 0
 	}
@@ -33,25 +33,37 @@ func (s *Sieve[T]) Skip(rules []T, keys []string) (skip, read int) {
 		if s.lists == nil {
 			s.lists = map[*T]*sieved{}
 		}
-		list = &sieved{byKey: map[string][]int{}}
+		list = &sieved{equal: map[string][]int{}, longer: map[string][]int{}}
 		s.lists[last] = list
 	}
 	for list.length < len(rules) {
-		list.length++
-		needed := s.KeysOf(rules[len(rules)-list.length])
-		read += max(1, len(needed))
-		if needed == nil {
-			list.forAll = append(list.forAll, list.length)
-		}
-		for _, key := range needed {
-			list.byKey[key] = append(list.byKey[key], list.length)
-		}
+		read += list.add(s.BeginningsOf(rules[len(rules)-list.length-1]))
 	}
 	next := greatestUpTo(list.forAll, len(rules))
-	for _, key := range keys {
-		next = max(next, greatestUpTo(list.byKey[key], len(rules)))
+	for _, text := range known {
+		next = max(next, greatestUpTo(list.longer[text], len(rules)))
+		for n := range len(text) + 1 {
+			next = max(next, greatestUpTo(list.equal[text[:n]], len(rules)))
+		}
+		read += len(text)
 	}
 	return len(rules) - next, read
+}
+
+// add adds the rule before those that the list has.
+func (l *sieved) add(beginnings []string) (read int) {
+	l.length++
+	if beginnings == nil {
+		l.forAll = append(l.forAll, l.length)
+	}
+	for _, text := range beginnings {
+		l.equal[text] = append(l.equal[text], l.length)
+		for n := range len(text) {
+			l.longer[text[:n]] = append(l.longer[text[:n]], l.length)
+		}
+		read += len(text)
+	}
+	return 1 + read
 }
 
 // greatestUpTo returns the greatest of some sorted numbers that is not above a limit, or 0.
@@ -60,26 +72,4 @@ func greatestUpTo(sorted []int, limit int) int {
 		return sorted[i-1]
 	}
 	return 0
-}
-
-// KeysOfPrefix returns the keys of a rule for the texts that begin with a prefix, in any letter case.
-func KeysOfPrefix(prefix string) []string {
-	prefix = strings.ToLower(prefix)
-	return append(beginnings("more after ", prefix), "needs "+prefix)
-}
-
-// KeysOfText returns the keys of a text of which the beginning is known. It shares a key with a prefix if one of the two
-// begins with the other.
-func KeysOfText(beginning string) []string {
-	beginning = strings.ToLower(beginning)
-	return append(beginnings("needs ", beginning), "needs "+beginning, "more after "+beginning)
-}
-
-// beginnings returns each shorter beginning of a text, behind a mark.
-func beginnings(mark, text string) []string {
-	all, marked := make([]string, len(text), len(text)+2), mark+text
-	for n := range all {
-		all[n] = marked[:len(mark)+n]
-	}
-	return all
 }

@@ -61,11 +61,11 @@ type builder struct {
 	grown        int // It counts how much asSent has added to the weight of conditions.
 	names        convert.Names
 	reach        convert.Reach
-	deepest      int                  // Conditions may be nested this deep.
-	full         bool                 // There were too many routes or steps.
-	unfinished   *directive.Directive // The routes of the rules from this line on are not complete.
-	finished     int                  // This is how many routes the rules before that line have made.
-	skipper      skipper
+	deepest      int     // Conditions may be nested this deep.
+	full         bool    // There were too many routes or steps.
+	unfinished   []*rule // The routes of these rules are not complete.
+	finished     int     // This is how many routes the rules before them have made.
+	sieves       map[aspect]*convert.Sieve[*rule]
 	kept         []kept
 	held         *[]pending         // If it is not nil, it collects the routes instead of the listener. See supposing.
 	reached      []*section         // The servers of these backends get requests.
@@ -150,7 +150,7 @@ func (b *builder) run(rules []*rule) {
 	}()
 	for i := 0; i < len(rules) && !b.full; {
 		if b.within == 0 && (b.unfinished == nil || len(b.l.Routes) > b.finished) {
-			b.unfinished, b.finished = rules[i].line, len(b.l.Routes)
+			b.unfinished, b.finished = rules[i:], len(b.l.Routes)
 		}
 		if b.steps += 1 + b.within + stepsOfRewriting*max(0, len(b.changes)-usualChanges); b.steps > maxSteps {
 			b.full = true
@@ -432,7 +432,7 @@ func (c *converter) routes(s *section, l *convert.Listener, at bind) {
 		l.Routes = nil
 		b = &builder{
 			c: c, frontend: s, l: l, bind: at, assumed: map[string]bool{}, names: convert.Names{}, leading: map[*section][]int{},
-			deepest: deepest, guards: guards, skipper: newSkipper(),
+			deepest: deepest, guards: guards, sieves: map[aspect]*convert.Sieve[*rule]{},
 		}
 		b.run(rules)
 	}
@@ -449,13 +449,8 @@ func (c *converter) routes(s *section, l *convert.Listener, at bind) {
 			try(deepest, b.guards)
 		}
 	}
-	if b.full && b.steps > maxSteps {
-		c.account.Say(b.unfinished, convert.Lost, "the rules of this frontend have too many combinations, so the routes from this line on are missing: move rules to their backends")
-	} else if b.full {
-		c.account.Say(b.unfinished, convert.Lost, fmt.Sprintf("a listener is limited to %d routes, so the routes from this line on are missing", allowed.Routes))
-	}
-	if b.full && len(l.Routes) == 0 {
-		l.Routes = []registry.Route{{Name: "not-converted", Respond: &registry.Respond{Status: 503}}} // A listener needs a route or a pool.
+	if b.full {
+		b.giveUp()
 	}
 	b.checkPeer()
 	c.headerLimits(s, l)
@@ -495,6 +490,26 @@ func (c *converter) routes(s *section, l *convert.Listener, at bind) {
 	case 1:
 	default:
 		l.RouteOrder = registry.RouteOrderListed
+	}
+}
+
+// giveUp reports the rules whose routes are missing.
+func (b *builder) giveUp() {
+	first := b.unfinished[0].line
+	reason := fmt.Sprintf("a listener is limited to %d routes, so the routes from this line on are missing", allowed.Routes)
+	if b.steps > maxSteps {
+		reason = "the rules of this frontend have too many combinations, so the routes from this line on are missing: move rules to their backends"
+	}
+	b.c.account.Say(first, convert.Lost, reason)
+	reason = fmt.Sprintf("the routes are missing from %s:%d on, and HAProxy applies this line after that one", first.At.File, first.At.Line)
+	for _, r := range b.unfinished {
+		// The loss of a whole section would hide what became of its other lines.
+		if !slices.Contains([]string{"frontend", "listen", "backend"}, r.line.Name()) {
+			b.c.account.Say(r.line, convert.Lost, reason)
+		}
+	}
+	if len(b.l.Routes) == 0 {
+		b.l.Routes = []registry.Route{{Name: "not-converted", Respond: &registry.Respond{Status: 503}}} // A listener needs a route or a pool.
 	}
 }
 

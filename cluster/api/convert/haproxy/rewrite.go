@@ -31,6 +31,8 @@ type rewriting struct {
 	ofSent bool   // It takes the path as the client has sent it, whatever earlier rules have made of that.
 	swaps  []swap // They do the same with the requests at this point; nil: none do. See settled.
 
+	start *regexStart // It caches the result of the method beginning.
+
 	filters   []registry.Filter // These filters do the same rewriting. The list is nil if no filters can.
 	consulted bool              // The condition of a later rule depends on the new path.
 }

@@ -173,6 +173,7 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 	if l != nil && len(l.TrustedSources) > 0 {
 		c.checkBeforeTrust(s, later)
 	}
+	divideRewritings(slices.Concat(later, old))
 	after := slices.Concat(old, redirects, choice)
 	c.skipVerdicts(after, len(old))
 	for _, r := range later {
@@ -183,7 +184,7 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 	if l == nil {
 		rejected = c.rejections(s)
 	}
-	return slices.Concat(rejected, first, later, after)
+	return slices.Concat(rejected, first, joinAllows(later), after)
 }
 
 // forwardFor adds the header field of option forwardfor, if it is none that Pharos always sends.

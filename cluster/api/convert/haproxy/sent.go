@@ -99,9 +99,9 @@ func (b *builder) settled(r *rule) *rule {
 		v, _ := b.asSent(f).value(b.known)
 		return v == want
 	}
+	from, anchored := r.does.replaces.beginning()
 	w, out := *r.does.replaces, *r
 	first := !slices.ContainsFunc(b.changes, func(before *rule) bool { return before.does.replaces != nil })
-	from, anchored := w.beginning()
 	all, ok := w.atBeginning()
 	// The leftmost match counts, so a regex needs no anchor where it surely matches at the beginning.
 	ok = ok && (anchored || slices.ContainsFunc(all, func(s swap) bool { return is(s.matches(), yes) }))
@@ -122,11 +122,19 @@ func (b *builder) settled(r *rule) *rule {
 // beginning returns a text with which all paths begin that the rewriting replaces, and whether its regex matches at
 // the beginning alone.
 func (w *rewriting) beginning() (from string, anchored bool) {
-	parsed, err := syntax.Parse(w.regex, syntax.Perl)
-	if anchored = err == nil && withoutAnchor(parsed, syntax.OpBeginText) == nil; anchored && !w.fold {
-		from, _ = beginning(text{how: match, text: w.regex})
+	if w.start == nil {
+		parsed, err := syntax.Parse(w.regex, syntax.Perl)
+		if anchored = err == nil && withoutAnchor(parsed, syntax.OpBeginText) == nil; anchored && !w.fold {
+			from, _ = beginning(text{how: match, text: w.regex})
+		}
+		w.start = &regexStart{from, anchored}
 	}
-	return from, anchored
+	return w.start.from, w.start.anchored
+}
+
+type regexStart struct {
+	from     string
+	anchored bool
 }
 
 // gives returns the condition that all paths meet which the rewriting has replaced.

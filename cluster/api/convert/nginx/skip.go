@@ -11,6 +11,9 @@ import (
 
 // This file keeps the work for a long list of rewrites in proportion to its length. The requests of each rewrite pass all later ones.
 
+// bytesOfUnit is how many bytes a sieve reads for one unit of the budget.
+const bytesOfUnit = 16
+
 // skipper remembers what has been said about the steps that requests have skipped.
 type skipper struct {
 	byPath     convert.Sieve[*directive.Directive]
@@ -20,7 +23,7 @@ type skipper struct {
 
 func newSkipper(c *converter) skipper {
 	s := skipper{unmatched: map[*directive.Directive]bool{}, afterBreak: map[*directive.Directive]bool{}}
-	s.byPath.KeysOf = func(d *directive.Directive) []string {
+	s.byPath.BeginningsOf = func(d *directive.Directive) []string {
 		if d.Name() != "rewrite" {
 			return nil
 		}
@@ -28,7 +31,7 @@ func newSkipper(c *converter) skipper {
 		if err != nil || e.beginning() == "" {
 			return nil
 		}
-		return convert.KeysOfPrefix(e.beginning())
+		return []string{strings.ToLower(e.beginning())}
 	}
 	return s
 }
@@ -56,8 +59,8 @@ func (s *site) skipUnmatched(p place, steps []*directive.Directive) int {
 	if i := strings.IndexAny(known, "$?%"); i >= 0 {
 		known = known[:i]
 	}
-	skip, read := s.skipper.byPath.Skip(steps, convert.KeysOfText(known))
-	s.draft.Spend(steps[0].At, read)
+	skip, read := s.skipper.byPath.Skip(steps, []string{strings.ToLower(known)})
+	s.draft.Spend(steps[0].At, read/bytesOfUnit)
 	// Some requests have reached each step before one that was skipped earlier, so those are in the report.
 	for _, d := range slices.Backward(steps[:skip]) {
 		if s.skipper.unmatched[d] {

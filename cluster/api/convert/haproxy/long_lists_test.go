@@ -1,0 +1,168 @@
+package haproxy
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// numbered returns n copies of a line, in which # is a number from 1000 on.
+func numbered(n int, line string) string {
+	var b strings.Builder
+	for i := range n {
+		b.WriteString(strings.ReplaceAll(line, "#", fmt.Sprint(1000+i)) + "\n")
+	}
+	return b.String()
+}
+
+// Each of these lists once lost rules.
+func TestLongListsConvertWhole(t *testing.T) {
+	checkWays(t, []way{
+		{
+			name:  "prefixes, of which one follows another",
+			rules: numbered(40, `http-request replace-path ^/p#/(.*) /n#/\1`) + "http-request replace-path ^/n1005/(.*) /last/\\1\nuse_backend a if { path_beg /n1039/ }",
+			goes:  map[string]string{"h/p1000/x": "rest /n1000/x", "h/p1005/x": "rest /last/x", "h/p1039/x": "a /n1039/x", "h/n1039/x": "a", "h/p1040/x": "rest"},
+		},
+		{
+			name: "prefixes in the old spelling", rules: numbered(40, `reqrep ^([^\ :]*)\ /p#/(.*) \1\ /n#/\2`),
+			goes: map[string]string{"h/p1039/x": "rest /n1039/x", "h/p1039": "rest"},
+		},
+		{
+			name: "whole paths", rules: numbered(40, `http-request replace-path ^/p#$ /n#`), has: "{name: rest-40, path_exact: /p1039,",
+			goes: map[string]string{"h/p1039": "rest /n1039", "h/p1039/": "rest"},
+		},
+		{
+			name: "new paths", rules: numbered(600, `http-request set-path /n# if { path /p# }`) + "http-request deny if { path /n1500 }",
+			goes: map[string]string{"h/p1599": "rest /n1599", "h/p1500": "403", "h/n1500": "403", "h/other": "rest"},
+		},
+		{
+			name: "wildcards", rules: numbered(1800, `http-request set-header X-A a# if { hdr_end(host) .h#.example }`) + "use_backend a if { hdr(host) www.h2799.example }",
+			goes: map[string]string{"www.h2799.example/": "a", "x.h2799.example/": "rest"}, has: "a2799",
+		},
+		{name: "networks", rules: numbered(1800, `http-request set-header X-A a# if { src 2001:db8:#::/48 }`), has: "a2799"},
+		{name: "tenants", rules: numbered(1800, `http-request set-header X-A a# if { hdr(x-tenant) t# }`), has: "a2799"},
+		{
+			name: "allowed networks", has: "name: a-101\n        path_exact: /p1100",
+			rules: numbered(101, `http-request allow if { src 2001:db8:#::/48 }`) + "http-request deny\n" + numbered(101, `use_backend a if { path /p# }`),
+		},
+	})
+}
+
+// request is what the rules of modelRules read and change.
+type request struct{ host, path, tenant, fate string }
+
+// modelRule is a line, and what HAProxy does for it.
+type modelRule struct {
+	line  string
+	apply func(*request)
+}
+
+var (
+	modelPaths   = []string{"/a", "/a/", "/a/b", "/A/b", "/b/", "/b/a.x", "/c", "/c/a/b"}
+	modelHosts   = []string{"a.test", "b.test", "b.a.test", "a.b.example"}
+	modelTenants = []string{"t", "t1", "u"}
+)
+
+func modelCondition(t *rapid.T) (string, func(*request) bool) {
+	p, h := rapid.SampledFrom(modelPaths).Draw(t, "path"), rapid.SampledFrom(modelHosts).Draw(t, "host")
+	tenant := rapid.SampledFrom(modelTenants).Draw(t, "tenant")
+	all := []struct {
+		text  string
+		holds func(*request) bool
+	}{
+		{"path " + p, func(r *request) bool { return r.path == p }},
+		{"path_beg " + p, func(r *request) bool { return strings.HasPrefix(r.path, p) }},
+		{"path_beg -i " + p, func(r *request) bool { return strings.HasPrefix(strings.ToLower(r.path), strings.ToLower(p)) }},
+		{"path_end " + p, func(r *request) bool { return strings.HasSuffix(r.path, p) }},
+		{"hdr(host) " + h, func(r *request) bool { return r.host == h }},
+		{"hdr_end(host) ." + h, func(r *request) bool { return strings.HasSuffix(r.host, "."+h) }},
+		{"hdr_beg(host) " + h[:2], func(r *request) bool { return strings.HasPrefix(r.host, h[:2]) }},
+		{"hdr(x-tenant) " + tenant, func(r *request) bool { return r.tenant == tenant }},
+		{"hdr_beg(x-tenant) " + tenant, func(r *request) bool { return strings.HasPrefix(r.tenant, tenant) }},
+	}
+	one := rapid.SampledFrom(all).Draw(t, "condition")
+	return " if { " + one.text + " }", one.holds
+}
+
+func modelRules(t *rapid.T) (rules []modelRule) {
+	add := func(action string, apply func(*request)) {
+		condition, holds := modelCondition(t)
+		rules = append(rules, modelRule{action + condition, func(r *request) {
+			if r.fate == "" && holds(r) {
+				apply(r)
+			}
+		}})
+	}
+	for range rapid.IntRange(2, 6).Draw(t, "rules") {
+		p, h := rapid.SampledFrom(modelPaths).Draw(t, "new path"), rapid.SampledFrom(modelHosts).Draw(t, "new host")
+		switch rapid.IntRange(0, 5).Draw(t, "action") {
+		case 0:
+			add("http-request set-path "+p, func(r *request) { r.path = p })
+		case 1:
+			add(`http-request replace-path ^/a/(.*) `+p+`\1`, func(r *request) { r.path = regexp.MustCompile(`^/a/`).ReplaceAllString(r.path, p) })
+		case 2:
+			add("http-request set-header Host "+h, func(r *request) { r.host = h })
+		case 3:
+			add("http-request set-header X-Tenant u", func(r *request) { r.tenant = "u" })
+		case 4:
+			add("http-request set-header X-Other a", func(*request) {})
+		default:
+			add("http-request deny", func(r *request) { r.fate = "403" })
+		}
+	}
+	for _, backend := range []string{"a", "b", "a"} {
+		add("use_backend "+backend, func(r *request) { r.fate = backend })
+	}
+	return rules
+}
+
+// The builder skips rules by what it knows of the request after the changes so far. It must skip none that applies.
+func TestNoRuleThatAppliesIsSkipped(t *testing.T) {
+	compared := 0
+	rapid.Check(t, func(rt *rapid.T) {
+		rules := modelRules(rt)
+		text := "defaults\n mode http\nbackend a\n server s 192.0.2.1:80\nbackend b\n server s 192.0.2.2:80\nbackend rest\n server s 192.0.2.3:80\n" +
+			"frontend web\n bind :80\n default_backend rest\n"
+		for _, r := range rules {
+			text += r.line + "\n"
+		}
+		_, draft, err := convertText(t, []byte(text))
+		if err != nil {
+			rt.Fatal(err)
+		}
+		if !isModelled(draft) {
+			return
+		}
+		compared++
+		for _, host := range modelHosts {
+			for _, path := range modelPaths {
+				r := request{host: host, path: path, tenant: rapid.SampledFrom(modelTenants).Draw(rt, "sent tenant")}
+				sent := host + path + " X-Tenant: " + r.tenant
+				for _, rule := range rules {
+					rule.apply(&r)
+				}
+				got, _, _ := strings.Cut(fate(draft.Listeners[0], sent), " ")
+				if want := cmp.Or(r.fate, "rest"); got != want {
+					rt.Fatalf("%s goes to %s, want %s, in\n%s", sent, got, want, text)
+				}
+			}
+		}
+	})
+	if compared < 30 {
+		t.Errorf("only %d files were compared", compared)
+	}
+}
+
+// isModelled reports whether nothing is lost, and the function fate knows all conditions of the routes.
+func isModelled(draft *convert.Draft) bool {
+	return !slices.ContainsFunc(draft.Entries, func(e convert.Entry) bool { return e.Outcome == convert.Lost }) &&
+		!slices.ContainsFunc(draft.Listeners[0].Routes, func(r registry.Route) bool { return r.When != nil })
+}
