@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/converttest"
@@ -20,6 +21,8 @@ const (
 	hosting    = httpListen + "<acl a# hdr(host) -i h#.example www.h#.example\nhttp-request set-header X-A a# if a#\n><http-request deny if a# { path_beg /admin/ } !{ src @ }\n>" +
 		"<use_backend b# if a#\n><backend b#\nserver a @:80\n>"
 	tlsListen = "defaults\nmode tcp\nlisten web\nbind :443\ntcp-request inspect-delay 5s\nserver a 192.0.2.1:443\n"
+	tracking  = "stick-table type ip size 1m store http_req_rate(10s)\nhttp-request track-sc0 src\n"
+	limited   = httpListen + tracking + "<http-request deny if { sc_http_req_rate(0) gt 30 } { path /p# }\n>"
 	toServer  = "location /p#/ { proxy_pass http://192.0.2.1; }\n"
 )
 
@@ -100,6 +103,11 @@ func sums() []shape {
 		{"rules of each tenant", h, httpListen + "<http-request set-header X-A a# if { hdr(x-tenant) t# }\n>"},
 		{"new paths", h, httpListen + "<http-request set-path /n# if { path /p# }\n>"},
 		{"new prefixes", h, httpListen + "<http-request replace-path ^/p#/(.*) /n#/\\1\n>"},
+		{"limits of each path", h, limited},
+		{"limits of each backend", h, httpListen + "<use_backend b# if { hdr(host) h#.example }\n><backend b#\n" + tracking + "http-request deny if { sc_http_req_rate(0) gt 30 }\nserver a @:80\n>"},
+		{"variables of responses", h, httpListen + "http-request set-var(txn.path) path\n<http-response set-header X-A a# if { var(txn.path) -m str /p# }\n>"},
+		{"changes and variables", h, httpListen + "http-request set-header X-A a\n<use_backend b# if { hdr(host) h#.example }\n><backend b#\nhttp-request set-var(txn.a) req.hdr(x-a)\nhttp-request deny if { var(txn.a) -m str a# }\nserver a @:80\n>"},
+		{"conditions on the destination", h, "defaults\nmode http\nbackend b\nserver a 192.0.2.1:80\n<frontend f#\nbind :#\ndefault_backend b\nhttp-request deny if { dst 192.0.2.10 }\n>"},
 		{"renamed hosts", h, httpListen + "<http-request set-header Host n#.example if { hdr(host) -i h#.example }\n>"},
 		{"ports", h, "<frontend f#\nbind :#\ndefault_backend b#\nbackend b#\nserver a @:80 check\n>"},
 		{"local ports", h, "<listen f#\nbind 127.0.0.1:#\nserver a @:80 check\n>"},
@@ -113,6 +121,7 @@ func sums() []shape {
 		{"rewrites that break", n, "server { <rewrite ^/p#$ /n# break;\n> location / { proxy_pass http://192.0.2.1; } }"},
 		{"rewrites in a location", n, "server { location /a { <rewrite ^/a/p#/(.*) /n#/$1 break;\n> proxy_pass http://192.0.2.1; } }"},
 		{"bytes beyond ASCII", n, "server { <location /p#/ {\nif ($uri ~* \"[\\x80-\\xff]\") {\nreturn 403;\n}\nproxy_pass http://192.0.2.1;\n}\n> }"},
+		{"error pages from another server", n, "server { location @old { proxy_pass http://192.0.2.2; } <location /p#/ {\nerror_page 502 = @old;\nproxy_pass http://@;\n}\n> }"},
 		{"aliases", n, "server { <location /p#/ {\nalias /srv/#/;\n}\n> }"},
 		{"streams", n, "stream { <server {\nlisten #;\nproxy_pass @:80;\n}\n> }"},
 		{"instances", k, "<vrrp_instance i# {\ninterface eth0\nvirtual_ipaddress {\n@\n}\n}\n>"},
@@ -171,6 +180,18 @@ func TestAThousandHostsWithTheirOwnRulesConvertWhole(t *testing.T) {
 		if refuses := i%3 == 1; r.Hosts[0] != "h"+name+".example" || refuses != (r.Respond != nil) || !refuses && r.Pool != "b"+name {
 			t.Fatalf("route %d is %+v", i, r)
 		}
+	}
+}
+
+// Each limit once searched all lines of the file, which took minutes.
+func TestThousandsOfRulesWithALimitConvertWhole(t *testing.T) {
+	took := converttest.CPUTime(t, func() {
+		if l, lost := losses(t, shape{text: limited}.with(7000)); len(lost) > 0 || len(l.Routes) != 7000 {
+			t.Errorf("there are %d routes, want one for each rule, and %d lines are lost", len(l.Routes), len(lost))
+		}
+	})
+	if took > 30*time.Second { // The command gives up then.
+		t.Errorf("the import took %s of CPU time", took)
 	}
 }
 

@@ -118,6 +118,7 @@ func (b bind) differsIn(other bind) string {
 // secondBind reports a bind that has other terms than an earlier one for the same clients. It takes the place of that one
 // if only it requires client certificates, since its clients would otherwise get in without one.
 func (c *converter) secondBind(first *bind, b bind) {
+	c.draft.Spend(b.line.At, len(first.words)/2)
 	if c.joinCertificates(first, b) {
 		return
 	}

@@ -66,6 +66,7 @@ type builder struct {
 	unfinished   []*rule // The routes of these rules are not complete.
 	finished     int     // This is how many routes the rules before them have made.
 	sieves       map[aspect]*convert.Sieve[*rule]
+	inVain       int // The method skip has found nothing in this many calls in a row.
 	kept         []kept
 	held         *[]pending         // If it is not nil, it collects the routes instead of the listener. See supposing.
 	reached      []*section         // The servers of these backends get requests.

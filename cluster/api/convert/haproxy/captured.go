@@ -26,7 +26,7 @@ func (c *converter) captured(s *section, args []string) (string, error) {
 	}
 	frontends := []*section{s}
 	if s.kind == "backend" {
-		frontends = slices.DeleteFunc(slices.Clone(c.sections), func(f *section) bool { return !leadsTo(f, s) })
+		frontends = c.frontendsOf(s)
 	}
 	sample := ""
 	for _, f := range frontends {
@@ -76,13 +76,6 @@ func (c *converter) fillsSlot(f *section, declared *directive.Directive, slot in
 		return nil, ""
 	}
 	return rules[0], capturedBy(&directive.Directive{Words: slices.Concat(rules[0].Words[:3], declared.From(3))})
-}
-
-// leadsTo reports whether a frontend may give requests to a backend.
-func leadsTo(frontend, backend *section) bool {
-	return (frontend.kind == "frontend" || frontend.kind == "listen") && slices.ContainsFunc(frontend.named("use_backend", "default_backend"), func(d *directive.Directive) bool {
-		return d.Arg(1) == backend.name || strings.Contains(d.Arg(1), "%")
-	})
 }
 
 // takesSlot reports whether a directive gets the next number among the captures of requests.

@@ -86,12 +86,10 @@ func (c *converter) testCertificate(words []string) (*formula, error) {
 	default:
 		return nil, nil
 	}
-	for _, s := range c.sections {
-		if slices.ContainsFunc(s.own, func(d *directive.Directive) bool {
-			return slices.Contains(d.Words, "ca-ignore-err") || slices.Contains(d.Words, "crt-ignore-err")
-		}) {
-			return nil, unable("Pharos fails the handshake if the client certificate is invalid, so no rule sees such a client")
-		}
+	if c.anyLine("ignores errors", func(d *directive.Directive) bool {
+		return slices.Contains(d.Words, "ca-ignore-err") || slices.Contains(d.Words, "crt-ignore-err")
+	}) {
+		return nil, unable("Pharos fails the handshake if the client certificate is invalid, so no rule sees such a client")
 	}
 	return holds, nil
 }

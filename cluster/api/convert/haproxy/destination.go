@@ -134,13 +134,15 @@ func destinations(s *section) (all []netip.Addr) {
 
 // bound returns the addresses and ports of all bind lines, as the keys of converter.taken.
 func (c *converter) bound() map[string]bool {
-	all := map[string]bool{}
-	for _, s := range c.sections {
-		for _, b := range c.listensTo(s) {
-			all[fmt.Sprintf("%s %d", b.address, b.port)] = true
+	if c.searched.bound == nil {
+		c.searched.bound = map[string]bool{}
+		for _, s := range c.sections {
+			for _, b := range c.listensTo(s) {
+				c.searched.bound[fmt.Sprintf("%s %d", b.address, b.port)] = true
+			}
 		}
 	}
-	return all
+	return c.searched.bound
 }
 
 // listensTo returns the addresses and ports in the bind lines of a section, whatever becomes of them.

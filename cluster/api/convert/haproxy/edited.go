@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -212,11 +213,11 @@ func (f *formula) reads() (parts []string) {
 
 // changedBefore reports whether a rule before an http-request may have changed one of some parts of the request.
 func (c *converter) changedBefore(s *section, line *directive.Directive, parts []string) bool {
-	return c.changedWithin(s, s.lines()[:max(slices.Index(s.lines(), line), 0)], parts...)
+	return c.changedWithin(s, len(s.before(line)), parts...)
 }
 
-// changedWithin reports whether some lines of a section, or the frontends that lead to it, may change one of the parts.
-func (c *converter) changedWithin(s *section, lines []*directive.Directive, parts ...string) bool {
+// changedWithin reports whether the first n lines of a section, or the frontends that lead to it, may change one of the parts.
+func (c *converter) changedWithin(s *section, n int, parts ...string) bool {
 	if parts = slices.DeleteFunc(parts, func(part string) bool { return c.changed[part] == "" }); len(parts) == 0 {
 		return false
 	}
@@ -224,8 +225,15 @@ func (c *converter) changedWithin(s *section, lines []*directive.Directive, part
 		c.draft.Spend(s.head.At, 1)
 		return slices.ContainsFunc(changedBy(d), func(part string) bool { return slices.Contains(parts, part) })
 	}
-	return slices.ContainsFunc(lines, changes) || s.kind != "frontend" &&
-		slices.ContainsFunc(c.sections, func(f *section) bool { return leadsTo(f, s) && slices.ContainsFunc(f.lines(), changes) })
+	own := s.changers()
+	own = own[:sort.Search(len(own), func(i int) bool { return s.index(own[i]) >= n })]
+	return slices.ContainsFunc(own, changes) || s.kind != "frontend" &&
+		slices.ContainsFunc(c.frontendsOf(s), func(f *section) bool { return slices.ContainsFunc(f.changers(), changes) })
+}
+
+// changers returns the lines of a section that change a part of the request.
+func (s *section) changers() []*directive.Directive {
+	return s.where("changes", func(d *directive.Directive) bool { return changedBy(d) != nil })
 }
 
 // stage says when HAProxy applies a rule. A response passes the backend first, and then the frontend.

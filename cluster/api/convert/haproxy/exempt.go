@@ -28,7 +28,7 @@ func precedes(s *section, a, b *directive.Directive) bool {
 	if phaseOf(a) != phaseOf(b) {
 		return phaseOf(a) < phaseOf(b)
 	}
-	return slices.Index(s.lines(), a) < slices.Index(s.lines(), b)
+	return s.index(a) < s.index(b)
 }
 
 // acceptedBefore returns the networks whose clients an earlier tcp-request accept keeps from a track-sc.
@@ -37,7 +37,7 @@ func (c *converter) acceptedBefore(s *section, tracker *directive.Directive) []n
 	if known || tracker.Words[0] != "tcp-request" {
 		return networks
 	}
-	for _, line := range s.lines()[:slices.Index(s.lines(), tracker)] {
+	for _, line := range s.before(tracker) {
 		if begins(line, "tcp-request", tracker.Arg(1), "accept") {
 			if _, when, err := c.plainCondition(s, line.Args()); err == nil && when.op == is && when.atom.on == client {
 				networks = append(networks, when.atom.nets...)
@@ -51,12 +51,9 @@ func (c *converter) acceptedBefore(s *section, tracker *directive.Directive) []n
 // allowedBefore returns the networks whose requests an earlier http-request allow keeps from a rule. others reports whether
 // one does so for requests that are not told by their networks.
 func (c *converter) allowedBefore(s *section, rule *directive.Directive) (networks []netip.Prefix, others bool) {
-	for _, line := range s.lines() {
-		if line == rule {
+	for _, line := range s.allows() {
+		if at := s.index(rule); at >= 0 && s.index(line) >= at {
 			break
-		}
-		if !begins(line, "http-request", "allow") {
-			continue
 		}
 		switch when := c.allows[line]; {
 		case when != nil && when.op == is && when.atom.on == client && len(networks)+len(when.atom.nets) <= allowed.Exempt:
@@ -68,13 +65,17 @@ func (c *converter) allowedBefore(s *section, rule *directive.Directive) (networ
 	return unique(networks), false
 }
 
+// allows returns the http-request allow rules of a section.
+func (s *section) allows() []*directive.Directive {
+	return s.where("allows", func(d *directive.Directive) bool { return begins(d, "http-request", "allow") })
+}
+
 // skipsTracking reports whether requests can get from a frontend to a backend without passing one of its track-sc: an allow
 // comes before that, or it tracks only responses.
 func skipsTracking(s *section) bool {
-	allows := false
-	return slices.ContainsFunc(s.named("http-request", "http-response"), func(d *directive.Directive) bool {
-		allows = allows || begins(d, "http-request", "allow")
-		return tracking(d) != nil && (allows || d.Words[0] == "http-response")
+	allows := s.allows()
+	return slices.ContainsFunc(s.trackers(), func(d *directive.Directive) bool {
+		return d.Words[0] == "http-response" || d.Words[0] == "http-request" && len(allows) > 0 && s.index(allows[0]) <= s.index(d)
 	})
 }
 
@@ -83,10 +84,9 @@ func answerBefore(s *section, limit *directive.Directive) *directive.Directive {
 	if limit.Words[0] != "http-request" && limit.Words[0] != "use_backend" {
 		return nil
 	}
-	for _, line := range s.lines() {
-		if begins(line, "http-request", "return") && refusalOf(line) == 0 && precedes(s, line, limit) {
-			return line
-		}
+	answers := s.where("returns", func(d *directive.Directive) bool { return begins(d, "http-request", "return") && refusalOf(d) == 0 })
+	if len(answers) > 0 && precedes(s, answers[0], limit) {
+		return answers[0]
 	}
 	return s.last("monitor-uri")
 }

@@ -204,7 +204,7 @@ func (c *converter) testFiltered(s *section, expression string, with comparison,
 		variable, err = withConverters("${host}", all[1:])
 		with.fold = true
 	}
-	if c.changedWithin(s, s.lines(), part) {
+	if c.changedWithin(s, len(s.lines()), part) {
 		return nil, unable("a rule changes this part of the request, but the filters of routes see the value that the client sent")
 	}
 	// A client could make the result of replace_all empty, or hide a control character from the condition by url_decode.
@@ -221,7 +221,7 @@ var needsSpelling = convert.Pattern(`%|\.\\?\.|[ /]\\?\.(?:[ /]|$)`)
 func (c *converter) ofCount(s *section, e sample, values []string) (*formula, error) {
 	variable, err := withFilters("${header."+e.name+"}", registry.Filter{Name: registry.FilterCount})
 	f, notNumber := above(sample{on: field}, values)
-	if err != nil || notNumber != nil || !splitsItems(e.compare) || c.responds() || c.changedWithin(s, s.lines(), strings.ToLower(e.name)) {
+	if err != nil || notNumber != nil || !splitsItems(e.compare) || c.responds() || c.changedWithin(s, len(s.lines()), strings.ToLower(e.name)) {
 		return nil, unable("routes can count only the comma-separated values of a request header that no rule changes, with eq, gt or ge")
 	}
 	return f.withAtoms(func(a *atom) { a.on, a.name = templated, variable }), nil

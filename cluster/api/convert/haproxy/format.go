@@ -200,7 +200,7 @@ func (c *converter) plainValue(s *section, expression string) (string, error) {
 		}
 		// In a Host or a redirect, the letter case has no meaning. A filter could not see a Host that another rule sets.
 		inField := c.at != nil && strings.HasSuffix(c.at.Arg(1), "-header")
-		if inField && all[len(all)-1].name == "lower" && !c.changedWithin(s, s.lines(), "host") {
+		if inField && all[len(all)-1].name == "lower" && !c.changedWithin(s, len(s.lines()), "host") {
 			return "${header.Host | lower}", nil
 		}
 		return "${header.Host}", nil // with its port

@@ -39,6 +39,7 @@ type converter struct {
 	defaults *section // This is the most recent defaults section.
 	heads    []*directive.Directive
 	byName   map[string]*section
+	searched searchedFile
 
 	conditions   map[*directive.Directive]map[string]*formula // It caches the ACLs, by the head of their section.
 	partly       string                                       // It describes what the last condition leaves out, or is empty. See whole.
@@ -170,6 +171,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 	c.implyHTTP()
 	c.findLinks()
 	c.findVariables()
+	c.forgetSearches() // Some of them ask which lines change variables.
 	c.choosing = slices.DeleteFunc(slices.Clone(c.sections), func(s *section) bool { return s.last("use-server") == nil })
 	first := len(draft.Listeners)
 	for _, s := range c.sections {

@@ -95,10 +95,10 @@ var (
 // as for the ID of a request that has come without one. It returns nil if no rule has, or if one changes the field otherwise.
 func (c *converter) setBefore(s *section, reader *directive.Directive, to assignment) (all []assignment) {
 	m := wholeField().FindStringSubmatch(to.expression)
-	if m == nil || c.changedWithin(s, nil, strings.ToLower(m[1])) {
+	if m == nil || c.changedWithin(s, 0, strings.ToLower(m[1])) {
 		return nil
 	}
-	for _, line := range s.lines()[:max(slices.Index(s.lines(), reader), 0)] {
+	for _, line := range s.before(reader) {
 		if !slices.Contains(changedBy(line), strings.ToLower(m[1])) {
 			continue
 		}

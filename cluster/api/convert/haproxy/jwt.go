@@ -150,7 +150,7 @@ func (c *converter) tokenUse(s *section, line *directive.Directive, among []stri
 // requests that among selects.
 func (c *converter) substitute(s *section, line *directive.Directive, among []string, all []call) []call {
 	steps := 0
-	for _, before := range slices.Backward(s.lines()[:slices.Index(s.lines(), line)]) {
+	for _, before := range slices.Backward(s.before(line)) {
 		if all[0].name != "var" || len(all[0].args) != 1 || steps == maxSubstitutions {
 			break
 		}
@@ -169,7 +169,7 @@ func (c *converter) substitute(s *section, line *directive.Directive, among []st
 
 // sameSelection reports whether the condition of a set-var selects the same requests as among does in a later line.
 func (c *converter) sameSelection(s *section, set, later *directive.Directive, among []string) bool {
-	between := s.lines()[slices.Index(s.lines(), set):slices.Index(s.lines(), later)]
+	between := s.lines()[s.index(set):s.index(later)]
 	return set.Arg(3) == "if" && slices.Equal(set.Words[4:], among) && !slices.ContainsFunc(between, func(d *directive.Directive) bool {
 		return !onlyRefuses(d) && !copiesClaim(d)
 	})

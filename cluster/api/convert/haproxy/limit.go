@@ -3,7 +3,6 @@ package haproxy
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -63,6 +62,9 @@ func counterOf(name string) string {
 	}
 	return ""
 }
+
+// storedCounter finds a counter in a stick-table. Its groups are the name and the period.
+var storedCounter = convert.Pattern(`\b(\w+)\(([^)]*)\)`)
 
 // exceeds makes a condition such as sc0_http_req_rate gt 100. What is counted, for whom and for how
 // long is said by a stick table and by the directive that tracks clients in it.
@@ -141,14 +143,15 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 	if table == nil || table.last("stick-table") == nil {
 		return nil, unable("the stick table that counts clients is not in the file")
 	}
-	period := regexp.MustCompile(`\b` + counter + `\(([^)]*)\)`).FindStringSubmatch(strings.Join(table.last("stick-table").Words, " "))
-	if period == nil {
+	stored := storedCounter().FindAllStringSubmatch(textOf(table.last("stick-table")), -1)
+	i := slices.IndexFunc(stored, func(m []string) bool { return m[1] == counter })
+	if i < 0 {
 		c.account.Say(table.last("stick-table"), convert.Converted, "the table does not store "+counter+", so HAProxy limits no client by it: if you want a limit, set client_limit")
 		return &formula{op: never}, nil
 	}
-	window, err := duration(period[1])
+	window, err := duration(stored[i][2])
 	if err != nil || window <= 0 {
-		return nil, unable(fmt.Sprintf("%q is not a valid duration", period[1]))
+		return nil, unable(fmt.Sprintf("%q is not a valid duration", stored[i][2]))
 	}
 	limit.perSecond, limit.burst = allowed.Rate.Clamp(float64(most)/window.Seconds()), min(most, allowed.Burst.High)
 	return join(and, counted, newAtom(atom{on: over, limit: &limit})), nil
@@ -159,9 +162,7 @@ var ofIPv6 = convert.Pattern(`^bind (\S*(ipv6@|:[0-9a-fA-F]*:)|.* accept-proxy)|
 
 // meetsIPv6 reports whether HAProxy can have clients of IPv6.
 func (c *converter) meetsIPv6() bool {
-	return slices.ContainsFunc(c.sections, func(s *section) bool {
-		return slices.ContainsFunc(s.own, func(d *directive.Directive) bool { return ofIPv6().MatchString(textOf(d)) })
-	})
+	return c.anyLine("IPv6", func(d *directive.Directive) bool { return ofIPv6().MatchString(textOf(d)) })
 }
 
 // table returns the section that has the stick table of a name, or nil.
@@ -184,7 +185,12 @@ func tracking(d *directive.Directive) []string {
 
 // trackers returns the lines of a section that have an action such as track-sc0.
 func trackers(s *section, action string) []*directive.Directive {
-	return slices.DeleteFunc(slices.Clone(s.lines()), func(d *directive.Directive) bool { return tracking(d) == nil || tracking(d)[0] != action })
+	return passing(s.trackers(), func(d *directive.Directive) bool { return tracking(d)[0] == action })
+}
+
+// trackers returns all track-sc rules of a section.
+func (s *section) trackers() []*directive.Directive {
+	return s.where("tracks", func(d *directive.Directive) bool { return tracking(d) != nil })
 }
 
 // onlyFrontend returns the frontend from which a backend gets all its requests, if that has no other backend. Otherwise it
@@ -193,8 +199,7 @@ func (c *converter) onlyFrontend(s *section) *section {
 	if s.kind != "backend" {
 		return nil
 	}
-	c.draft.Spend(s.head.At, len(c.sections))
-	all := slices.DeleteFunc(slices.Clone(c.sections), func(front *section) bool { return !leadsTo(front, s) })
+	all := c.frontendsOf(s)
 	if len(all) != 1 || all[0].last("use_backend") != nil || skipsTracking(all[0]) {
 		return nil
 	}
@@ -209,22 +214,38 @@ func onConnection(d *directive.Directive) bool {
 // beforeHeader reports whether HAProxy applies a rule before it reads a PROXY header, so that src is the proxy in front.
 func beforeHeader(d *directive.Directive) bool { return begins(d, "tcp-request", "connection") }
 
+// tableOf returns the name of the table that a rule of a section uses.
+func tableOf(s *section, rule *directive.Directive) string {
+	return cmp.Or(places(rule.Words, "table")["table"], s.name)
+}
+
+// trackerOf returns the first section that tracks clients in a table, or nil.
+func (c *converter) trackerOf(table *section) *section {
+	if c.searched.trackers == nil {
+		c.searched.trackers = map[string]*section{}
+		for _, s := range slices.Backward(c.sections) {
+			for _, d := range s.trackers() {
+				if s.kind != "defaults" {
+					c.searched.trackers[tableOf(s, d)] = s
+				}
+			}
+		}
+	}
+	return c.searched.trackers[table.name]
+}
+
 // trackedIn returns which requests are counted in a table that a sample such as src_conn_rate looks into, with a key such as src.
 func (c *converter) trackedIn(table *section, key string, limit *rate) (*formula, error) {
 	if table == nil || table.last("stick-table") == nil {
 		return nil, unable("the stick table that counts clients is not in the file")
 	}
-	for _, s := range c.sections {
-		lines := slices.DeleteFunc(slices.Clone(s.lines()), func(d *directive.Directive) bool {
-			return tracking(d) == nil || cmp.Or(places(d.Words, "table")["table"], s.name) != table.name
-		})
-		if len(lines) > 0 && s.kind != "defaults" {
-			_, counted, err := c.tracked(s, lines, limit)
-			if err == nil && key != limit.tracks && (key != "src" || !limit.byAddressAlone()) {
-				err = unable("this rule looks up " + key + " in a table that has a different key")
-			}
-			return counted, err
+	if s := c.trackerOf(table); s != nil {
+		c.draft.Spend(s.head.At, len(s.trackers()))
+		_, counted, err := c.tracked(s, passing(s.trackers(), func(d *directive.Directive) bool { return tableOf(s, d) == table.name }), limit)
+		if err == nil && key != limit.tracks && (key != "src" || !limit.byAddressAlone()) {
+			err = unable("this rule looks up " + key + " in a table that has a different key")
 		}
+		return counted, err
 	}
 	if slices.Contains(table.last("stick-table").Words, "peers") {
 		return nil, unable("no directive tracks clients for this counter")
@@ -259,7 +280,7 @@ func (c *converter) tracked(s *section, lines []*directive.Directive, limit *rat
 	case rule == nil:
 	case c.changedBefore(s, rule, limit.parts()):
 		return nil, nil, unable(fmt.Sprintf("a rule before line %d changes the key of the limit, but limits use the value that the client sent", rule.At.Line))
-	case limit.key == registry.ClientKeyAddress && slices.Index(s.lines(), s.last("http-request", "set-src")) > slices.Index(s.lines(), rule):
+	case limit.key == registry.ClientKeyAddress && s.index(s.last("http-request", "set-src")) > s.index(rule):
 		return nil, nil, unable(fmt.Sprintf("line %d comes before set-src and so counts the proxy in front, but a Pharos limit counts the clients behind that proxy", rule.At.Line))
 	}
 	if c.tracking {

@@ -109,16 +109,12 @@ func (c *converter) neverCounts(s *section, all []call, with comparison) bool {
 // tracksNear reports whether a section has the track-sc of a number, or one that its requests can also pass.
 func (c *converter) tracksNear(s *section, number int) bool {
 	tracks := func(d *directive.Directive) bool {
-		words := tracking(d)
-		if words == nil {
-			return false
-		}
-		n, err := strconv.Atoi(strings.TrimPrefix(words[0], "track-sc")) // HAProxy also takes 00 for 0.
+		n, err := strconv.Atoi(strings.TrimPrefix(tracking(d)[0], "track-sc")) // HAProxy also takes 00 for 0.
 		return err != nil || n == number
 	}
-	return slices.ContainsFunc(s.lines(), tracks) || slices.ContainsFunc(c.sections, func(other *section) bool {
+	return slices.ContainsFunc(s.trackers(), tracks) || slices.ContainsFunc(c.sections, func(other *section) bool {
 		c.draft.Spend(s.head.At, 1)
-		return (leadsTo(other, cmp.Or(s.origin, s)) || leadsTo(s, other)) && slices.ContainsFunc(other.lines(), tracks)
+		return (leadsTo(other, cmp.Or(s.origin, s)) || leadsTo(s, other)) && slices.ContainsFunc(other.trackers(), tracks)
 	})
 }
 

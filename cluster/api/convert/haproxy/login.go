@@ -233,21 +233,21 @@ func (c *changes) checkFallback(line *directive.Directive, name string) {
 // readLater returns an error if a rule may read a header field after a line has set it to a result of a library.
 // A route would read the client's own field there.
 func (c *converter) readLater(s *section, line *directive.Directive, name string) error {
-	earlier := s.lines()[:max(slices.Index(s.lines(), line), 0)]
-	captures := slices.ContainsFunc(c.sections, func(s *section) bool { // If a rule reads captures, they are not only for the log.
-		return slices.ContainsFunc(s.own, func(d *directive.Directive) bool {
-			return !isForLog(d) && strings.Contains(textOf(d), "capture.req.hdr")
-		})
+	// If a rule reads captures, they are not only for the log.
+	captures := c.anyLine("reads captures", func(d *directive.Directive) bool {
+		return !isForLog(d) && strings.Contains(textOf(d), "capture.req.hdr")
 	})
-	for _, other := range c.sections {
-		c.draft.Spend(line.At, len(other.own)/8)
-		for _, d := range other.own {
-			reads := strings.HasPrefix(d.Arg(1), "replace-") && strings.EqualFold(d.Arg(2), name) ||
-				strings.EqualFold(name, "cookie") && readsCookie().MatchString(textOf(d)) ||
-				slices.ContainsFunc(fieldsIn().FindAllStringSubmatch(textOf(d), -1), func(m []string) bool { return strings.EqualFold(m[1], name) })
-			if reads && (!isForLog(d) || captures && begins(d, "http-request", "capture")) && (d.Words[0] != "http-request" || !slices.Contains(earlier, d)) {
-				return unable(fmt.Sprintf("line %d reads %s, but routes see the client's own field and not that of auth: move that rule to a server, and complete the auth of the routes", d.At.Line, name))
-			}
+	readers := c.ownLines("reads "+strings.ToLower(name)+":", func(d *directive.Directive) bool {
+		c.draft.Spend(line.At, 1)
+		return strings.HasPrefix(d.Arg(1), "replace-") && strings.EqualFold(d.Arg(2), name) ||
+			strings.EqualFold(name, "cookie") && readsCookie().MatchString(textOf(d)) ||
+			slices.ContainsFunc(fieldsIn().FindAllStringSubmatch(textOf(d), -1), func(m []string) bool { return strings.EqualFold(m[1], name) })
+	})
+	c.draft.Spend(line.At, len(readers)/8)
+	for _, d := range readers {
+		earlier := d.Words[0] == "http-request" && s.index(d) >= 0 && s.index(d) < s.index(line)
+		if !earlier && (!isForLog(d) || captures && begins(d, "http-request", "capture")) {
+			return unable(fmt.Sprintf("line %d reads %s, but routes see the client's own field and not that of auth: move that rule to a server, and complete the auth of the routes", d.At.Line, name))
 		}
 	}
 	return nil

@@ -38,9 +38,7 @@ var (
 
 // readLua takes up a file of Lua that is not the plugin for ACME. err is why it cannot be read.
 func (c *converter) readLua(line *directive.Directive, code []byte, err error) {
-	called := slices.ContainsFunc(c.sections, func(s *section) bool {
-		return slices.ContainsFunc(s.own, func(d *directive.Directive) bool { return callsLua().MatchString(textOf(d)) })
-	})
+	called := c.anyLine("calls Lua", func(d *directive.Directive) bool { return callsLua().MatchString(textOf(d)) })
 	switch {
 	case c.readLoginScript(line, code, err):
 	case err != nil && !called:
@@ -132,9 +130,8 @@ func (c *converter) corsRequest(line *directive.Directive, args []string, when *
 		}}}
 	}
 	rules := []*rule{preflight(allowed, true), preflight(withOrigin(), false)}
-	if slices.ContainsFunc(c.sections, func(s *section) bool {
-		return slices.ContainsFunc(s.own, func(d *directive.Directive) bool { return d != line && begins(d, "http-request", "lua.cors") })
-	}) { // The library forgets what an earlier rule has allowed.
+	calls := c.ownLines("lua.cors", func(d *directive.Directive) bool { return begins(d, "http-request", "lua.cors") })
+	if slices.ContainsFunc(calls, func(d *directive.Directive) bool { return d != line }) { // The library forgets what an earlier rule has allowed.
 		rules = append(rules, allow(withOrigin(), ""))
 	}
 	return append(rules, allow(allowed, value)), nil

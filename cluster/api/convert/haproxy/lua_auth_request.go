@@ -119,7 +119,7 @@ func (b *builder) toAuthServer(s *section, call *directive.Directive) (fields ma
 	unknown := func(line *directive.Directive) {
 		err = cmp.Or[error](err, unable(fmt.Sprintf("the auth server would not get what line %d makes of the request: add it to auth.forward.request_headers%s", line.At.Line, finishForward)))
 	}
-	earlier := s.lines()[:max(slices.Index(s.lines(), call), 0)]
+	earlier := s.before(call)
 	if s.head != b.frontend.head {
 		earlier = slices.Concat(b.frontend.lines(), earlier)
 	}

@@ -308,16 +308,19 @@ func serverTimeout(s *section) (timeout time.Duration, from *directive.Directive
 	if s.kind != "backend" && (s.kind != "listen" || s.last("use_backend") != nil || s.last("default_backend") != nil) {
 		return 0, nil
 	}
-	for _, line := range s.lines() {
-		if begins(line, "http-request", "allow") {
-			break
+	allows := s.allows()
+	lines := s.where("sets the timeout", func(line *directive.Directive) bool {
+		if !begins(line, "http-request", "set-timeout", "server") || len(line.Words) != 4 || len(allows) > 0 && s.index(allows[0]) < s.index(line) {
+			return false
 		}
-		if begins(line, "http-request", "set-timeout", "server") && len(line.Words) == 4 {
-			if d, err := duration(line.Arg(3)); err == nil && d > 0 {
-				timeout, from = d, line
-			}
-		}
+		d, err := duration(line.Arg(3))
+		return err == nil && d > 0
+	})
+	if len(lines) == 0 {
+		return 0, nil
 	}
+	from = lines[len(lines)-1]
+	timeout, _ = duration(from.Arg(3)) // The search has tried it.
 	return timeout, from
 }
 

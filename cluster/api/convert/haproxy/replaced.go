@@ -140,7 +140,7 @@ func (c *converter) readsLater(s *section, line *directive.Directive, key string
 			return true
 		}
 		if in == s && (slices.ContainsFunc(lines, func(d *directive.Directive) bool { return d.Words[0] == "redirect" }) ||
-			slices.Index(s.lines(), lines[len(lines)-1]) > slices.Index(s.lines(), line)) {
+			s.index(lines[len(lines)-1]) > s.index(line)) {
 			return true
 		}
 	}

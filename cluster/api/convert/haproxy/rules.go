@@ -321,9 +321,9 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 
 // setsHost reports whether a section gives requests another host.
 func setsHost(s *section) bool {
-	return slices.ContainsFunc(s.lines(), func(d *directive.Directive) bool {
+	return s.where("sets the host", func(d *directive.Directive) bool {
 		return d.Words[0] == "http-request" && (d.Arg(1) == "set-header" || d.Arg(1) == "add-header") && strings.EqualFold(d.Arg(2), "host")
-	})
+	}) != nil
 }
 
 // matchesAll reports whether a regex is one that any text matches.

@@ -44,7 +44,5 @@ func (c *converter) sideEffect(line *directive.Directive, action string) bool {
 
 // queues reports whether any server has a limit at which requests wait.
 func (c *converter) queues() bool {
-	return slices.ContainsFunc(c.sections, func(s *section) bool {
-		return slices.ContainsFunc(s.own, func(d *directive.Directive) bool { return slices.Contains(d.Args(), "maxconn") })
-	})
+	return c.anyLine("maxconn", func(d *directive.Directive) bool { return slices.Contains(d.Args(), "maxconn") })
 }

@@ -27,9 +27,15 @@ const maxSieves = 16
 // workOfByte is the number of comparisons that take as long as one byte in a sieve.
 const workOfByte = 4
 
+// After patience attempts in vain, skip makes only one attempt in as many calls. An attempt costs more than to test a rule.
+const patience = 16
+
 // skip returns how many of the next rules cannot apply to the present requests.
 func (b *builder) skip(rules []*rule) (skip int) {
 	if len(rules) == 0 {
+		return 0
+	}
+	if b.inVain++; b.inVain > patience && b.inVain%patience != 0 {
 		return 0
 	}
 	rules[0].when.has(func(a *atom) bool {
@@ -40,6 +46,9 @@ func (b *builder) skip(rules []*rule) (skip int) {
 		}
 		return skip > 0
 	})
+	if skip > 0 {
+		b.inVain = 0
+	}
 	return skip
 }
 

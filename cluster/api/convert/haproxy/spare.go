@@ -88,7 +88,7 @@ func (c *converter) rejection(s *section, line *directive.Directive) *rule {
 	if err != nil || c.partly != "" || !mentions(when, subjects...) || !s.http() {
 		return nil
 	}
-	if slices.ContainsFunc(s.lines()[:slices.Index(s.lines(), line)], func(d *directive.Directive) bool { return begins(d, "tcp-request", line.Arg(1), "accept") }) {
+	if slices.ContainsFunc(s.before(line), func(d *directive.Directive) bool { return begins(d, "tcp-request", line.Arg(1), "accept") }) {
 		return nil
 	}
 	if line.Arg(1) == "content" && s.last("http-request", "set-src") == nil {

@@ -81,7 +81,7 @@ func (c *converter) remembers(name string) bool {
 	return slices.ContainsFunc(c.sections, func(s *section) bool {
 		c.draft.Spend(s.head.At, 1)
 		return slices.ContainsFunc(s.named("stick"), func(d *directive.Directive) bool {
-			return d.Arg(1) != "match" && cmp.Or(places(d.Words, "table")["table"], s.name) == name
+			return d.Arg(1) != "match" && tableOf(s, d) == name
 		})
 	})
 }

@@ -11,7 +11,7 @@ import (
 
 // isDisabled reports whether HAProxy does not start a frontend.
 func isDisabled(s *section) bool {
-	return s.last("disabled") != nil && slices.Index(s.lines(), s.last("disabled")) > slices.Index(s.lines(), s.last("enabled"))
+	return s.last("disabled") != nil && s.index(s.last("disabled")) > s.index(s.last("enabled"))
 }
 
 // checkDisabled reports a backend that is disabled, since its pool gets clients all the same.

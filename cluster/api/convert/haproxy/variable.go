@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -123,7 +124,12 @@ func (c *converter) assignedBefore(s *section, name string) ([]assignment, error
 		ways = append(ways, nil) // Its own clients come without a value.
 	}
 	responds := c.responds()
-	for _, other := range c.sections {
+	others := c.sections
+	if !responds || s.kind == "backend" { // Only a frontend's rule for responses can see what a backend has set.
+		others = c.frontendsOf(s)
+	}
+	c.draft.Spend(s.head.At, len(others)/16)
+	for _, other := range others {
 		switch {
 		case other.head == s.head:
 		case s.kind != "frontend" && leadsTo(other, s):
@@ -150,7 +156,12 @@ func (c *converter) assignedBefore(s *section, name string) ([]assignment, error
 func (c *converter) responds() bool { return c.at != nil && stageOf(c.at.Words[0], true) != onRequest }
 
 func (c *converter) writtenIn(s *section, name string) bool {
-	return slices.ContainsFunc(s.lines(), func(d *directive.Directive) bool { return slices.Contains(c.written[d], name) })
+	return slices.ContainsFunc(c.writersIn(s), func(d *directive.Directive) bool { return slices.Contains(c.written[d], name) })
+}
+
+// writersIn returns the lines of a section that change a variable.
+func (c *converter) writersIn(s *section) []*directive.Directive {
+	return s.where("writes", func(d *directive.Directive) bool { return len(c.written[d]) > 0 })
 }
 
 // assignedIn returns what the rules of a section give a variable before reader, or all of them if that is none of
@@ -159,8 +170,17 @@ func (c *converter) assignedIn(s *section, name string, reader *directive.Direct
 	within := reader != nil && reader.Words[0] == "http-request"
 	responds := c.responds()
 	var ends []*directive.Directive // Some requests get from these rules to the reader, past those between them.
-	for _, line := range s.lines() {
-		if line == reader && within {
+	lines := c.writersIn(s)
+	if !within && len(lines) > 0 {
+		last, afterAnswers := lines[len(lines)-1], responds && c.at.Words[0] == "http-after-response"
+		lines = s.where("writes or ends "+strconv.FormatBool(afterAnswers), func(d *directive.Directive) bool {
+			return len(c.written[d]) > 0 || begins(d, "http-request", "allow") || afterAnswers && answers(d)
+		})
+		lines = lines[:slices.Index(lines, last)+1]
+	}
+	c.draft.Spend(s.head.At, len(lines)/32)
+	for _, line := range lines {
+		if within && s.index(reader) >= 0 && s.index(line) >= s.index(reader) {
 			reader = nil
 		}
 		switch kind := line.Words[0]; {

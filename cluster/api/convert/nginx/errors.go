@@ -171,21 +171,29 @@ func (s *site) pointless(at *scope, d *directive.Directive, other *scope, status
 		s.Say(d, convert.NotNeeded, "only backend servers send this status, and their responses are forwarded unchanged")
 		return true
 	}
-	servers := map[string]bool{}
-	for _, l := range s.server.All("location") {
-		for _, pass := range l.All("proxy_pass") {
-			t, _ := parseTarget(pass.Arg(1))
-			servers[t.host] = true
-		}
-		for _, pass := range l.All("fastcgi_pass", "uwsgi_pass") {
-			servers[pass.Arg(1)] = true
-		}
-	}
-	if pass := other.own("proxy_pass"); pass != nil && len(servers) == 1 {
+	if pass := other.own("proxy_pass"); pass != nil && len(s.server.destinations()) == 1 {
 		s.Say(d, convert.NotNeeded, "the error page would come from the same server that failed")
 		return true
 	}
 	return false
+}
+
+// destinations returns the hosts and upstreams to which the locations of a server block pass requests.
+func (v *server) destinations() map[string]bool {
+	if v.passesTo != nil {
+		return v.passesTo
+	}
+	v.passesTo = map[string]bool{}
+	for _, l := range v.All("location") {
+		for _, pass := range l.All("proxy_pass") {
+			t, _ := parseTarget(pass.Arg(1))
+			v.passesTo[t.host] = true
+		}
+		for _, pass := range l.All("fastcgi_pass", "uwsgi_pass") {
+			v.passesTo[pass.Arg(1)] = true
+		}
+	}
+	return v.passesTo
 }
 
 // serverPages gives a route its pages for servers that fail, and for their errors where proxy_intercept_errors says so.

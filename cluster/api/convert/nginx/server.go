@@ -24,6 +24,7 @@ type server struct {
 	rewrites        bool                              // The block or one of its locations has a rewrite.
 	byName          map[string]*directive.Directive   // See namedLocation.
 	indexSteps      map[string][]*directive.Directive // See stepsForIndex.
+	passesTo        map[string]bool                   // See destinations.
 }
 
 // listen is what one listen directive says.
