@@ -36,6 +36,10 @@ func (s *site) flow(at *scope, p place, steps []*directive.Directive, then next)
 			continue
 		}
 		d, rest := steps[i], steps[i+1:]
+		if changesNothing(at, p, d) && s.mapToRemember(p, d) == "" {
+			p = s.skipIf(p, d)
+			continue
+		}
 		s.draft.Spend(d.At, 4)
 		if name := s.mapToRemember(p, d); name != "" {
 			s.byMap(p, s.maps["$"+name], name, func(p place) { s.flow(at, p, steps[i:], then) })

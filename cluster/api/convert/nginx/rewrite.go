@@ -245,7 +245,8 @@ func (s *site) relocate(p place) {
 	}
 	s.lineFeedAgain(p, d, now)
 	l := s.likelyLocation(p.target, now)
-	others := slices.Clone(s.server.root.inner)
+	s.draft.Spend(d.At, len(s.server.root.inner)/32)
+	others := slices.DeleteFunc(slices.Clone(s.server.root.inner), p.cannotReach)
 	slices.SortStableFunc(others, func(a, b *location) int { return cmp.Compare(len(b.prefix), len(a.prefix)) })
 	from, to, replaces := p.replacedPrefix()
 	several := false
@@ -290,6 +291,13 @@ func (s *site) relocate(p place) {
 	s.arrive(p, l)
 }
 
+// cannotReach reports whether the beginning of the rewritten paths shows that a location gets none of them. That includes
+// a path to which the location would add a slash.
+func (p place) cannotReach(l *location) bool {
+	begin := p.target[:strings.IndexAny(p.target+"$", "$?%")]
+	return l.regex == nil && !strings.HasPrefix(l.prefix, begin) && !strings.HasPrefix(begin, l.prefix)
+}
+
 // likelyLocation returns the location for most of the rewritten paths. It tries a sample of them, and leaves out the
 // locations that take this sample only by chance.
 func (s *site) likelyLocation(target string, now region) *location {
@@ -313,10 +321,7 @@ func (s *site) takesFrom(other, found *location, now region, p place) bool {
 	case other.exact:
 		return now.has(other.prefix)
 	case other.regex == nil:
-		begin, _, _ := strings.Cut(p.target, "$")
-		begin, _, _ = strings.Cut(begin, "?")
-		apart := !strings.HasPrefix(other.prefix, begin) && !strings.HasPrefix(begin, other.prefix)
-		return found.regex == nil && len(other.prefix) > len(found.prefix) && !apart && s.overlaps.of(now.whole, region{prefix: other.prefix}.pattern()).both
+		return found.regex == nil && len(other.prefix) > len(found.prefix) && s.overlaps.of(now.whole, region{prefix: other.prefix}.pattern()).both
 	case found.first || found.regex != nil && slices.Index(s.server.root.regexes, other) > slices.Index(s.server.root.regexes, found):
 		return false
 	}

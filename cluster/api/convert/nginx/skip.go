@@ -9,7 +9,8 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 )
 
-// This file keeps the work for a long list of rewrites in proportion to its length. The requests of each rewrite pass all later ones.
+// This file finds the steps that cannot change the requests of a place. The requests of each rewrite and of each if pass
+// all later ones, so long lists would otherwise take too much work, or too many routes.
 
 // bytesOfUnit is how many bytes a sieve reads for one unit of the budget.
 const bytesOfUnit = 16
@@ -70,6 +71,49 @@ func (s *site) skipUnmatched(p place, steps []*directive.Directive) int {
 		s.Say(d, convert.NotNeeded, noPathMatches)
 	}
 	return skip
+}
+
+// changesNothing reports whether a step is an if that only gives variables the values that they have already. People
+// write lists of such ifs, since nginx has no "or". Each of them would double the routes.
+func changesNothing(at *scope, p place, d *directive.Directive) bool {
+	// In a location, the last if that holds also decides the settings. Those of two such ifs are the same.
+	if d.Name() != "if" || at.Name() != "server" && (at.Name() != "if" || !setsConstants(at.Directive)) || !setsConstants(d) {
+		return false
+	}
+	return !slices.ContainsFunc(d.Block, func(set *directive.Directive) bool {
+		value, has := p.vars.set[strings.TrimPrefix(set.Arg(1), "$")]
+		return !has || value != set.Arg(2)
+	}) && !slices.ContainsFunc(d.Words, namesGroup)
+}
+
+// setsConstants reports whether a block has nothing but set lines whose values have no variables.
+func setsConstants(d *directive.Directive) bool {
+	return len(d.Block) > 0 && !slices.ContainsFunc(d.Block, func(inner *directive.Directive) bool {
+		return inner.Name() != "set" || inner.Arg(1) == "$args" || strings.Contains(inner.Arg(2), "$")
+	})
+}
+
+// namesGroup reports whether a regex may have a named group, which sets a variable too.
+func namesGroup(regex string) bool {
+	return strings.Contains(regex, "(?<") || strings.Contains(regex, "(?P<") || strings.Contains(regex, "(?'")
+}
+
+// skipIf returns the place behind an if that changes nothing, whether it holds or not.
+func (s *site) skipIf(p place, d *directive.Directive) place {
+	s.draft.Spend(d.At, 2)
+	if _, said := s.Outcome(d); !said {
+		s.Say(d, convert.NotNeeded, "the variables have these values already")
+	}
+	i := slices.IndexFunc(d.Words, func(word string) bool { return strings.HasPrefix(word, "~") || strings.HasPrefix(word, "!~") })
+	switch {
+	case i < 0:
+		return p
+	case !strings.Contains(d.Arg(i+1), "(") && triesExpression(d):
+		return p.withEmptyGroups()
+	case p.vars.set["1"] == unknown && p.vars.set["9"] == unknown:
+		return p
+	}
+	return p.withGroups(unknown)
 }
 
 // skipAfterBreak reports the steps that follow a break.

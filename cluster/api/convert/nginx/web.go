@@ -138,6 +138,11 @@ func (s *site) limitRoutes(first *directive.Directive) {
 		s.Say(first, convert.Lost, fmt.Sprintf("a listener is limited to %d routes, so those after the route %s are missing: move server blocks to another port or address",
 			allowed.Routes, l.Routes[allowed.Routes-1].Name))
 		l.Routes = l.Routes[:allowed.Routes]
+		for _, k := range s.kept {
+			if k.route >= allowed.Routes && len(k.from) > 0 {
+				s.Say(k.from[len(k.from)-1], convert.Lost, "a route for this line is missing, since the listener has too many")
+			}
+		}
 	case s.budget < 0:
 		s.Say(first, convert.Lost, fmt.Sprintf("the import follows at most %d cases in a file, so routes of this port are missing: import fewer server blocks at a time", maxRoutes))
 		if len(l.Routes) == 0 {
