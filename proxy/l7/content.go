@@ -17,9 +17,10 @@ type content struct {
 	c      *step.Content
 	at     int64 // This many bytes of the body were passed on.
 	flow   engine.Flow
-	busy   bool // Another goroutine reads or sends, or a piece waits for its turn.
-	copies bool // sendfile(2) does not work for this file or connection
-	full   bool // the last sendfile(2) has filled the socket's buffer
+	length [20]byte // This is the memory for the value of Content-Length.
+	busy   bool     // Another goroutine reads or sends, or a piece waits for its turn.
+	copies bool     // sendfile(2) does not work for this file or connection
+	full   bool     // the last sendfile(2) has filled the socket's buffer
 }
 
 const (
@@ -48,11 +49,12 @@ func (a *answer) serve(c *step.Content) {
 		x.l.Cached.Add(1)
 	}
 	r := &x.w.response
-	fields := c.Fields
+	fields := append(x.w.served[:0], c.Fields...)
 	bodiless := c.Status == 204 || c.Status == 304
 	if !bodiless {
-		fields = append(fields[:len(fields):len(fields)], http1.Field{Name: nameLength, Value: strconv.AppendInt(nil, c.Length, 10), Kind: http1.ContentLength})
+		fields = append(fields, http1.Field{Name: nameLength, Value: strconv.AppendInt(u.length[:0], c.Length, 10), Kind: http1.ContentLength})
 	}
+	x.w.served = fields
 	r.Make(c.Status, []byte(reasonPhrase(c.Status)), fields, c.Length, bodiless || x.request.isHead || c.Length == 0)
 	r.HTTP2 = false
 	x.watchdog.arm(x.site.HTTP.Exchange)

@@ -93,6 +93,7 @@ type worker struct {
 	answer         step.Answer
 	fields         []http1.Field // the header fields of the response
 	marked         []http1.Field // the fields that steps add to the proxy's own response
+	served         []http1.Field // the fields of a response that a step makes in the place of a server
 	failed         []http1.Field // the fields that a listener or a route adds to the proxy's own error
 
 	mayWarnOfChunks time.Duration // See upload.warn.

@@ -9,7 +9,7 @@ import (
 // Content is a response that a step makes in the place of a server. Its body may be too long to keep in memory.
 type Content struct {
 	Status int
-	Fields []http1.Field // without those that frame the body
+	Fields []http1.Field // They lack those that frame the body. The proxy does not change them, so requests may share them.
 	Length int64         // the length of the body, also for HEAD
 	// Body is the beginning of the body, or all of it. The rest is read from File, at the same
 	// offset, on another goroutine. If File is a part of an [os.File], the system may send it.

@@ -122,8 +122,8 @@ func (s *Step) Request(r step.Request) step.Result {
 			q.fields.Set(field, string(value))
 		}
 	}
-	if answer := s.atOnce(q); answer != nil {
-		return answer(r)
+	if answer, known := s.atOnce(q); known {
+		return answer.result(r)
 	}
 	return step.Result{Wait: func(ctx context.Context) func(step.Request) step.Result { return s.find(ctx, q) }}
 }

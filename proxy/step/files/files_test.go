@@ -429,7 +429,7 @@ func TestAChangedFileCountsSoon(t *testing.T) {
 				t.Errorf("%s: got %q, want %q", target, got, text)
 			}
 			q := &asked{name: strings.TrimPrefix(target, "/"), fields: http.Header{}}
-			if got := s.atOnce(q) != nil; got != fromMemory {
+			if _, got := s.atOnce(q); got != fromMemory {
 				t.Errorf("%s: kept is %v", target, got)
 			}
 		}

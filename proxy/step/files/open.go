@@ -25,7 +25,7 @@ const inMemory = 64 << 10
 
 // find opens the file, and returns the function that gives the step's result.
 func (s *Step) find(ctx context.Context, q *asked) (answer func(step.Request) step.Result) {
-	onDisk(ctx, func() { answer = s.answer(q) })
+	onDisk(ctx, func() { answer = s.answer(q).result })
 	return answer
 }
 
@@ -40,17 +40,18 @@ func onDisk(ctx context.Context, work func()) {
 }
 
 // answer returns the answer to a request, with its file.
-func (s *Step) answer(q *asked) func(step.Request) step.Result {
+func (s *Step) answer(q *asked) outcome {
 	f, name, err := s.look(q)
 	switch {
 	case errors.Is(err, errSlash):
-		return func(r step.Request) step.Result {
+		location := "/" + strings.TrimLeft(q.path, "/") + "/" + q.query // two slashes would begin a host's name
+		return outcome{later: func(r step.Request) step.Result {
 			a := r.Answer(http.StatusMovedPermanently)
-			a.Add("Location", "/"+strings.TrimLeft(q.path, "/")+"/"+q.query) // two slashes would begin a host's name
+			a.Add("Location", location)
 			return step.Result{Answer: a}
-		}
+		}}
 	case errors.Is(err, errList) && q.writes:
-		return onlyReading
+		return outcome{later: onlyReading}
 	case errors.Is(err, errList):
 		return always(s.listed(q))
 	case err != nil && s.Pass && refusal(err).Status == http.StatusNotFound:
@@ -64,7 +65,7 @@ func (s *Step) answer(q *asked) func(step.Request) step.Result {
 		return always(s.run(q, name))
 	case q.writes:
 		f.close()
-		return onlyReading
+		return outcome{later: onlyReading}
 	}
 	coding := compress.Coding(0)
 	if len(s.Precompressed) > 0 {
@@ -73,8 +74,19 @@ func (s *Step) answer(q *asked) func(step.Request) step.Result {
 	return always(s.respond(q, f, name, coding))
 }
 
-func always(r step.Result) func(step.Request) step.Result {
-	return func(step.Request) step.Result { return r }
+// outcome is the step's result, or a function that makes it on the event loop.
+type outcome struct {
+	ready step.Result
+	later func(step.Request) step.Result
+}
+
+func always(r step.Result) outcome { return outcome{ready: r} }
+
+func (o outcome) result(r step.Request) step.Result {
+	if o.later != nil {
+		return o.later(r)
+	}
+	return o.ready
 }
 
 var errSlash = errors.New("a directory's path ends in a slash")
@@ -98,7 +110,7 @@ func (s *Step) missing(q *asked) step.Result {
 	result := s.respond(&plain, f, s.NotFound, 0)
 	if c := result.Content; c != nil {
 		c.Status = http.StatusNotFound
-		c.Fields = slices.DeleteFunc(c.Fields, func(f http1.Field) bool {
+		c.Fields = slices.DeleteFunc(slices.Clone(c.Fields), func(f http1.Field) bool {
 			return slices.Contains([]string{"Last-Modified", "Accept-Ranges"}, string(f.Name))
 		})
 	}

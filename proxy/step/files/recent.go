@@ -6,8 +6,6 @@ import (
 	"io/fs"
 	"sync"
 	"time"
-
-	"github.com/pharos-lb/pharos/proxy/step"
 )
 
 const (
@@ -34,9 +32,8 @@ type place struct {
 }
 
 type kept struct {
-	file   File
-	absent bool // there is no such file
-	until  time.Time
+	file  *File // All requests share it, so nobody may change it. It is nil if there is no such file.
+	until time.Time
 }
 
 func (s *shelf) get(at place, now time.Time) (kept, bool) {
@@ -49,7 +46,13 @@ func (s *shelf) get(at place, now time.Time) (kept, bool) {
 func (s *shelf) put(at place, k kept) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	size := func(k kept) int { return len(at.name) + len(k.file.Text) + 600 } // the number stands for the entry and its fields
+	size := func(k kept) int {
+		n := len(at.name) + 600 // The number stands for the entry and its fields.
+		if k.file != nil {
+			n += len(k.file.Text)
+		}
+		return n
+	}
 	if old, ok := s.found[at]; ok {
 		s.size -= size(old)
 	}
@@ -67,7 +70,7 @@ func (s *Step) open(name string) (*File, error) {
 	f, err := s.From.Open(name)
 	root, isDirectory := s.From.(Directory)
 	if isDirectory && errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errRoot) {
-		recent.put(place{root, name}, kept{absent: true, until: now.Add(recently)})
+		recent.put(place{root, name}, kept{until: now.Add(recently)})
 	}
 	if err != nil || !isDirectory || !f.Directory && f.Size > inMemory {
 		return f, err
@@ -82,7 +85,7 @@ func (s *Step) open(name string) (*File, error) {
 		own.whole = headOf(&own, typeOf(name, ""), 0, nil).fields()
 	}
 	f.close()
-	recent.put(place{root, name}, kept{file: own, until: now.Add(recently)})
+	recent.put(place{root, name}, kept{file: &own, until: now.Add(recently)})
 	return &own, nil
 }
 
@@ -96,25 +99,22 @@ type remembered struct {
 // Open implements [Store].
 func (r *remembered) Open(name string) (*File, error) {
 	k, ok := recent.get(place{r.root, name}, r.now)
-	if ok && !k.absent {
-		return &k.file, nil
+	if ok && k.file != nil {
+		return k.file, nil
 	}
 	r.missed = r.missed || !ok
 	return nil, fs.ErrNotExist
 }
 
-// atOnce answers a request from the cached files. It returns nil if the disk is needed.
-func (s *Step) atOnce(q *asked) func(step.Request) step.Result {
+// atOnce answers a request from the cached files. It reports false if the disk is needed.
+func (s *Step) atOnce(q *asked) (outcome, bool) {
 	root, ok := s.From.(Directory)
 	if !ok {
-		return nil
+		return outcome{}, false
 	}
 	from := &remembered{root: root, now: time.Now()}
 	own := *s
 	own.From = from
 	answer := own.answer(q)
-	if from.missed {
-		return nil
-	}
-	return answer
+	return answer, !from.missed
 }

@@ -23,6 +23,9 @@ func (r *recorder) Header() http.Header         { return r.header }
 func (r *recorder) WriteHeader(status int)      { r.status = status }
 func (r *recorder) Write(b []byte) (int, error) { return len(b), nil }
 
+// wholeFile stands for the head of a response to an unconditional request, whose fields are known already.
+var wholeFile = recorder{status: http.StatusOK}
+
 // headOf returns the head of the response with a file. Package net/http evaluates the request's
 // conditions and its range (RFC 9110 sections 13 and 14).
 func headOf(f *File, mediaType string, coding compress.Coding, conditions http.Header) *recorder {
@@ -62,10 +65,10 @@ func (s *Step) respond(q *asked, f *File, name string, coding compress.Coding) s
 	if ranges := q.fields.Get("Range"); q.head || strings.Contains(ranges, ",") || ranges != "" && s.isChanged(name) {
 		q.fields.Del("Range") // Range applies only to GET (section 14.2), and a request for several ranges may be ignored
 	}
-	to, own := &recorder{status: http.StatusOK}, f.whole
-	if own == nil || coding != 0 || len(q.fields) > 0 || s.DefaultType != "" { // All routes of a directory share f.whole.
+	to, fields := &wholeFile, f.whole
+	if fields == nil || coding != 0 || len(q.fields) > 0 || s.DefaultType != "" { // All routes of a directory share f.whole.
 		to = headOf(f, typeOf(name, s.DefaultType), coding, q.fields)
-		own = to.fields()
+		fields = to.fields()
 	}
 	var vary []http1.Field
 	if len(s.Precompressed) > 0 {
@@ -75,7 +78,10 @@ func (s *Step) respond(q *asked, f *File, name string, coding compress.Coding) s
 	if s.FallbackHeaders != nil && name == s.Fallback {
 		headers = s.FallbackHeaders
 	}
-	c := &step.Content{Status: to.status, Fields: slices.Concat(own, vary, headers), Length: f.Size, Close: f.Close}
+	if len(vary)+len(headers) > 0 {
+		fields = slices.Concat(fields, vary, headers)
+	}
+	c := &step.Content{Status: to.status, Fields: fields, Length: f.Size, Close: f.Close}
 	var from, last int64
 	switch to.status {
 	case http.StatusOK:
