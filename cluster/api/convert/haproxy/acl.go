@@ -107,7 +107,8 @@ func (c *converter) named(s *section, name string, depth int) (*formula, error) 
 	} else if c.exact {
 		key += " for the first bytes"
 	}
-	if f, known := c.conditions[s.head][key]; known {
+	place := c.placeOfReader(s)
+	if f := cmp.Or(c.conditions[s.head][key], c.conditions[s.head][key+place]); f != nil {
 		return f, nil
 	}
 	lines := s.acls[name]
@@ -141,10 +142,13 @@ func (c *converter) named(s *section, name string, depth int) (*formula, error) 
 	if c.conditions[s.head] == nil {
 		c.conditions[s.head] = map[string]*formula{}
 	}
-	if !slices.ContainsFunc(lines, func(d *directive.Directive) bool {
-		return strings.HasPrefix(d.Arg(2), "var(") || c.lookups[d.Arg(2)] != nil
-	}) && !mentions(f, chance) {
-		c.conditions[s.head][key] = f // The value of a variable or a map depends on the rule that reads it, and each rule draws its own number.
+	switch {
+	case mentions(f, chance), slices.ContainsFunc(lines, func(d *directive.Directive) bool { return c.lookups[d.Arg(2)] != nil }):
+		// Each rule draws its own number, and the value of a map depends on the rule that reads it.
+	case !slices.ContainsFunc(lines, func(d *directive.Directive) bool { return strings.HasPrefix(d.Arg(2), "var(") }):
+		c.conditions[s.head][key] = f
+	case place != "":
+		c.conditions[s.head][key+place] = f
 	}
 	return f, nil
 }

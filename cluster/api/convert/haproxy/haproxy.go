@@ -80,9 +80,10 @@ type converter struct {
 
 	resumptions []resumption
 	bans        []*ban
-	raisers     map[*directive.Directive]*banRule       // The key is the line of the rule.
-	allows      map[*directive.Directive]*formula       // It has the conditions of http-request allow that use no variables.
-	untracked   map[*directive.Directive][]netip.Prefix // It caches the results of acceptedBefore.
+	raisers     map[*directive.Directive]*banRule             // The key is the line of the rule.
+	allows      map[*directive.Directive]*formula             // It has the conditions of http-request allow that use no variables.
+	joined      map[*directive.Directive]*directive.Directive // It has the first rule of each list that joinAlike has joined, by each of its lines.
+	untracked   map[*directive.Directive][]netip.Prefix       // It caches the results of acceptedBefore.
 
 	at        *directive.Directive                     // The converter is reading this HTTP rule. It may be nil.
 	valued    *valued                                  // See withValues.
@@ -134,8 +135,8 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 		forced: map[*directive.Directive]*section{}, writers: map[string][]*directive.Directive{}, elsewhere: map[string]bool{},
 		assigned: map[[2]*directive.Directive][]assignment{}, changed: map[string]string{}, shared: map[string]bool{}, takenOnce: map[string]bool{}, raised: map[string]bool{},
 		written: map[*directive.Directive][]string{}, sendHost: map[*convert.Pool]bool{}, hosted: map[*section]map[string]*section{}, tokenKeys: map[*directive.Directive]string{},
-		counted: map[string]bool{},
-		merges:  map[*section]bool{}, raisers: map[*directive.Directive]*banRule{}, allows: map[*directive.Directive]*formula{}, untracked: map[*directive.Directive][]netip.Prefix{},
+		counted: map[string]bool{}, joined: map[*directive.Directive]*directive.Directive{},
+		merges: map[*section]bool{}, raisers: map[*directive.Directive]*banRule{}, allows: map[*directive.Directive]*formula{}, untracked: map[*directive.Directive][]netip.Prefix{},
 	}
 	c.account.Budget = &draft.Budget
 	c.env, c.unknowns = environment{draft.System, map[string]string{}}, map[*directive.Directive]error{}
@@ -191,6 +192,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 	c.keepSessions()
 	c.settleBans()
 	c.settleLogins()
+	c.settleJoined()
 	c.settle()
 	c.account.SayMistakes(c.mistakes)
 	c.account.Report(draft, c.heads, c.unsaid)

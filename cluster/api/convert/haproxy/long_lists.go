@@ -1,8 +1,12 @@
 package haproxy
 
 import (
+	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 )
 
 // This file gives long lists of similar rules a form for which the builder needs fewer routes or less work.
@@ -59,26 +63,64 @@ func (f *formula) key() string {
 	return "(" + strings.Join(keys, " ") + ")"
 }
 
-// joinAllows makes one rule of consecutive allow rules that list networks. Otherwise each would get a copy of all routes.
-func joinAllows(rules []*rule) (out []*rule) {
-	lists := func(r *rule) bool {
-		return r.does.allow && r.when.op == is && r.when.atom.on == client && r.when.atom.nets != nil
-	}
+// leastJoined is the length from which a list of rules with one effect becomes one rule. A shorter list keeps a route and
+// its comments for each line.
+const leastJoined = 5
+
+// joinAlike makes one rule of each long list of consecutive rules that have the same effect. Otherwise each allow would get
+// a copy of all routes, and each change of a header would double them.
+func (c *converter) joinAlike(rules []*rule) (out []*rule) {
 	for len(rules) > 0 {
-		n := slices.IndexFunc(rules, func(r *rule) bool { return !lists(r) })
-		if n < 0 {
-			n = len(rules)
+		effect, n := effectOf(rules[0]), 1
+		for effect != "" && n < len(rules) && effectOf(rules[n]) == effect {
+			n++
 		}
-		first := rules[0]
-		if n > 1 {
-			var conditions []*formula
-			for _, r := range rules[:n] {
-				conditions = append(conditions, r.when)
-			}
-			first = new(*first)
-			first.when = join(or, conditions...)
+		list := rules[:n]
+		if rules = rules[n:]; n < leastJoined {
+			out = append(out, list...)
+			continue
 		}
-		out, rules = append(out, first), rules[max(n, 1):]
+		var conditions []*formula
+		for _, r := range list {
+			conditions, c.joined[r.line] = append(conditions, r.when), list[0].line
+		}
+		all := *list[0]
+		all.when = join(or, conditions...)
+		out = append(out, &all)
 	}
 	return out
+}
+
+// effectOf returns the words of a rule's action, if a second such rule changes nothing more and the condition is a simple
+// one. Otherwise it returns "".
+func effectOf(r *rule) string {
+	if r.when.op != is || !slices.Contains([]subject{host, path, client, field, cookie, query}, r.when.atom.on) {
+		return ""
+	}
+	n := map[string]int{"allow": 2, "del-header": 3, "set-header": 4}[r.line.Arg(1)]
+	if n == 0 || r.line.Arg(n) != "if" || strings.Contains(r.line.Arg(n-1), "%") {
+		return ""
+	}
+	return strings.Join(r.line.Words[:n], " ")
+}
+
+// settleJoined reports the rules that were joined with one that is lost.
+func (c *converter) settleJoined() {
+	for line, first := range c.joined {
+		if c.isLost(first) {
+			c.account.Say(line, convert.Lost, fmt.Sprintf("the import joins this rule with the one at %s:%d, which is not converted", first.At.File, first.At.Line))
+		}
+	}
+}
+
+// withAssignment adds an assignment to those of a variable. One condition serves consecutive rules that set the same
+// constant, as for a flag.
+func (c *converter) withAssignment(set []assignment, a assignment, line *directive.Directive) []assignment {
+	last := len(set) - 1
+	if _, fixed := constant(calls(a.expression)); !fixed || last < 0 || set[last].expression != a.expression || set[last].when.size() > maxParts {
+		return append(set, a)
+	}
+	c.draft.Spend(line.At, set[last].when.weight()/16)
+	set[last].when = join(or, set[last].when, a.when)
+	return set
 }

@@ -50,10 +50,52 @@ func TestLongListsConvertWhole(t *testing.T) {
 		{name: "networks", rules: numbered(1800, `http-request set-header X-A a# if { src 2001:db8:#::/48 }`), has: "a2799"},
 		{name: "tenants", rules: numbered(1800, `http-request set-header X-A a# if { hdr(x-tenant) t# }`), has: "a2799"},
 		{
+			name:  "a header as a flag",
+			rules: numbered(20, `http-request set-header X-Bot 1 if { hdr_sub(user-agent) bot# }`) + "http-request del-header X-Bot if { path /a }\nuse_backend a if { hdr(x-bot) 1 }",
+			goes:  map[string]string{"h/ User-Agent: bot1019": "a", "h/a User-Agent: bot1019": "rest", "h/ User-Agent: bot1020": "rest", "h/ X-Bot: 1": "a"},
+		},
+		{
+			name: "a variable as a flag",
+			rules: numbered(20, `http-request set-var(txn.bot) bool(true) if { hdr_sub(user-agent) bot# }`) +
+				"http-request set-var(txn.bot) bool(false) if { path /a }\nhttp-request deny if { var(txn.bot) -m bool }",
+			goes: map[string]string{"h/ User-Agent: bot1019": "403", "h/a User-Agent: bot1019": "rest", "h/ User-Agent: bot1020": "rest"},
+		},
+		{
+			name:  "allowed paths",
+			rules: numbered(101, `http-request allow if { path_beg /p#/ }`) + "http-request deny\n" + numbered(101, `use_backend a if { hdr(host) h# }`),
+			goes:  map[string]string{"h1100/p1100/": "a", "h/p1000/": "rest", "h1100/p1101/": "403"},
+		},
+		{
+			name: "a regex for each name of a certificate, as pfSense writes it",
+			rules: "http-request set-var(txn.host) hdr(host)\n" + numbered(2000, `acl crt var(txn.host) -m reg -i ^h#\.example(:([0-9]){1,5})?$`) +
+				numbered(300, `use_backend a if { var(txn.host) -m str -i h#.example } crt`) + "use_backend b if { var(txn.host) -m str -i h3000.example } crt",
+			goes: map[string]string{"h1299.example/": "a", "h1300.example/": "rest", "h3000.example/": "rest"},
+		},
+		{
 			name: "allowed networks", has: "name: a-101\n        path_exact: /p1100",
 			rules: numbered(101, `http-request allow if { src 2001:db8:#::/48 }`) + "http-request deny\n" + numbered(101, `use_backend a if { path /p# }`),
 		},
 	})
+}
+
+func TestAnACLSeesTheVariableAsItIsForEachRule(t *testing.T) {
+	checkWays(t, []way{{
+		name: "before and after a set-var",
+		rules: "acl marked var(txn.a) -m str x\nhttp-request set-var(txn.a) str(x) if { path /a }\nhttp-request deny if marked\n" +
+			"http-request set-var(txn.a) str(x) if { path /b }\nhttp-request return status 200 if marked\n" +
+			"http-request set-var(txn.a) str(x) if { path /c }\nuse_backend a if marked",
+		goes: map[string]string{"h/a": "403", "h/b": "200", "h/c": "a", "h/d": "rest"},
+	}})
+}
+
+func TestJoinedRulesAreLostTogether(t *testing.T) {
+	_, draft := checkConversion(t, "defaults\nmode http\nlisten web\nbind :80\nserver a 192.0.2.1:80\nhttp-request replace-path a+ b\n"+
+		numbered(leastJoined, "http-request set-header X-A a if { path /p# }"), "", "the import joins this rule with the one at haproxy.cfg:7")
+	for _, e := range draft.Entries {
+		if strings.Contains(e.Text, "set-header") && e.Outcome != convert.Lost {
+			t.Errorf("%s is reported as %s", e.Text, e.Outcome)
+		}
+	}
 }
 
 // request is what the rules of modelRules read and change.
@@ -103,7 +145,7 @@ func modelRules(t *rapid.T) (rules []modelRule) {
 	}
 	for range rapid.IntRange(2, 6).Draw(t, "rules") {
 		p, h := rapid.SampledFrom(modelPaths).Draw(t, "new path"), rapid.SampledFrom(modelHosts).Draw(t, "new host")
-		switch rapid.IntRange(0, 5).Draw(t, "action") {
+		switch rapid.IntRange(0, 6).Draw(t, "action") {
 		case 0:
 			add("http-request set-path "+p, func(r *request) { r.path = p })
 		case 1:
@@ -114,6 +156,10 @@ func modelRules(t *rapid.T) (rules []modelRule) {
 			add("http-request set-header X-Tenant u", func(r *request) { r.tenant = "u" })
 		case 4:
 			add("http-request set-header X-Other a", func(*request) {})
+		case 5:
+			for range leastJoined {
+				add("http-request set-header X-Tenant t1", func(r *request) { r.tenant = "t1" })
+			}
 		default:
 			add("http-request deny", func(r *request) { r.fate = "403" })
 		}
@@ -124,7 +170,8 @@ func modelRules(t *rapid.T) (rules []modelRule) {
 	return rules
 }
 
-// The builder skips rules by what it knows of the request after the changes so far. It must skip none that applies.
+// The builder skips rules by what it knows of the request after the changes so far, and joins others. Each rule that applies
+// must keep its effect.
 func TestNoRuleThatAppliesIsSkipped(t *testing.T) {
 	compared := 0
 	rapid.Check(t, func(rt *rapid.T) {

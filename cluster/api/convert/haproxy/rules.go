@@ -184,7 +184,7 @@ func (c *converter) requestRules(s *section, l *convert.Listener, choice []*rule
 	if l == nil {
 		rejected = c.rejections(s)
 	}
-	return slices.Concat(rejected, first, joinAllows(later), after)
+	return slices.Concat(rejected, first, c.joinAlike(later), after)
 }
 
 // forwardFor adds the header field of option forwardfor, if it is none that Pharos always sends.

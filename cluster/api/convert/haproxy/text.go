@@ -5,8 +5,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -53,8 +55,30 @@ func (t text) holds(s string) bool {
 	case contain:
 		return strings.Contains(s, want)
 	}
-	r, err := regexp.Compile(`\A(?:` + regexOf([]text{t}, anyByte) + `)\z`)
-	return err == nil && r.MatchString(s)
+	r := t.compiled()
+	return r != nil && r.MatchString(s)
+}
+
+// regexes caches the results of the method compiled, since each of a thousand rules may try a list of as many regexes.
+var regexes struct {
+	sync.Mutex
+	of map[text]*regexp.Regexp
+}
+
+// maxRegexes bounds the memory of that cache.
+const maxRegexes = 10_000
+
+// compiled returns the condition as a regex for the whole text, or nil if it is no valid one.
+func (t text) compiled() *regexp.Regexp {
+	regexes.Lock()
+	defer regexes.Unlock()
+	if regexes.of == nil || len(regexes.of) > maxRegexes {
+		regexes.of = map[text]*regexp.Regexp{}
+	}
+	return directive.Once(regexes.of, t, func() *regexp.Regexp {
+		r, _ := regexp.Compile(`\A(?:` + regexOf([]text{t}, anyByte) + `)\z`) // The reader of the condition reports an invalid one.
+		return r
+	})
 }
 
 // These match what surrounds the text of a condition of the kind domain.
@@ -227,6 +251,9 @@ func follows(known, asked []text) truth {
 	return no
 }
 
+// isExact reports whether only one text meets the condition.
+func (t text) isExact() bool { return t.how == equal && !t.fold }
+
 // relation says whether a text that meets k also meets a.
 func relation(k, a text) truth {
 	if k == a || a == anyQuery && !k.holds("") {
@@ -235,7 +262,7 @@ func relation(k, a text) truth {
 	if a == noQuery && !k.holds("") || k == noQuery && !a.holds("") {
 		return no
 	}
-	if k.how == equal && !k.fold {
+	if k.isExact() {
 		if a.holds(k.text) {
 			return yes
 		}
@@ -313,6 +340,15 @@ func isApart(how how, x string, other how, y string) bool {
 // both returns conditions of which one holds where one of a and one of b hold. ok is false if there
 // are none that are short enough.
 func both(a, b []text) (out []text, ok bool) {
+	if len(b) == 1 && len(a) > 1 && b[0].isExact() {
+		a, b = b, a
+	}
+	if len(a) == 1 && a[0].isExact() { // The other conditions then hold for all of its requests, or for none.
+		if slices.ContainsFunc(b, func(y text) bool { return relation(a[0], y) == yes }) {
+			return a, true
+		}
+		return nil, true
+	}
 	// One text beside a long list gives no more conditions than the list has.
 	if len(a)*len(b) > 1000 && (min(len(a), len(b)) > 1 || slices.ContainsFunc(slices.Concat(a, b), func(t text) bool { return t.how > begin })) {
 		return nil, false

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
@@ -164,6 +165,23 @@ func (c *converter) writersIn(s *section) []*directive.Directive {
 	return s.where("writes", func(d *directive.Directive) bool { return len(c.written[d]) > 0 })
 }
 
+// placeOfReader returns a key that the rules of a section share if they see the same values in all variables. It is empty
+// if that is not known for the rule that is being read.
+func (c *converter) placeOfReader(s *section) string {
+	switch {
+	case c.at == nil || len(c.writers) == 0 || c.passing || c.ofVariable || s.index(c.at) < 0:
+		return ""
+	case slices.ContainsFunc(c.logins, func(l *loginScript) bool { return len(l.calls) > 0 }):
+		return "" // A script sets variables too.
+	case c.at.Words[0] == "use_backend":
+		return " for use_backend"
+	case c.at.Words[0] == "http-request":
+		writers := c.writersIn(s)
+		return fmt.Sprint(" after writer ", sort.Search(len(writers), func(i int) bool { return s.index(writers[i]) >= s.index(c.at) }))
+	}
+	return ""
+}
+
 // assignedIn returns what the rules of a section give a variable before reader, or all of them if that is none of
 // its http-request.
 func (c *converter) assignedIn(s *section, name string, reader *directive.Directive) (set []assignment, err error) {
@@ -191,8 +209,6 @@ func (c *converter) assignedIn(s *section, name string, reader *directive.Direct
 		case kind == "http-request" && within && reader == nil, stageOf(kind, true) != onRequest && !responds:
 		case kind != "http-request" || line.Arg(1) != "set-var("+name+")":
 			return nil, unable(fmt.Sprintf("line %d changes the variable %s, but only a plain http-request set-var can be converted", line.At.Line, name))
-		case len(set) >= maxAssignments:
-			return nil, unable(fmt.Sprintf("more than %d rules set the variable %s: write a route for each value", maxAssignments, name))
 		default:
 			some, err := c.assignment(s, line)
 			if err != nil {
@@ -203,8 +219,12 @@ func (c *converter) assignedIn(s *section, name string, reader *directive.Direct
 			if unknown != nil {
 				return nil, unable(fmt.Sprintf("because of the rule in line %d, some requests do not get the variable %s: set it before that rule", unknown.At.Line, name))
 			}
+			had := len(set)
 			for _, a := range some {
-				set = append(set, assignment{join(and, a.when, reached), a.expression})
+				set = c.withAssignment(set, assignment{join(and, a.when, reached), a.expression}, line)
+			}
+			if had >= maxAssignments && len(set) > had {
+				return nil, unable(fmt.Sprintf("more than %d rules give the variable %s different values: write a route for each value", maxAssignments, name))
 			}
 		}
 	}
