@@ -17,7 +17,7 @@ type offload struct {
 	busy    bool // a goroutine works, or its output waits for the throttle
 	posted  bool // begin will be called
 	working int  // number of bytes that it works on
-	next    *job // It has the bytes that have arrived meanwhile. It may be nil.
+	next    *job // This job has the bytes that have arrived meanwhile. It may be nil.
 	sent    *job // Without slow steps, this is the previous job, whose input may still wait for the throttle.
 	ended   bool // the body is complete, and only the trailer follows
 	trailer []http1.Field

@@ -132,6 +132,7 @@ func (w *rewriting) beginning() (from string, anchored bool) {
 	return w.start.from, w.start.anchored
 }
 
+// regexStart has the results of the method beginning.
 type regexStart struct {
 	from     string
 	anchored bool

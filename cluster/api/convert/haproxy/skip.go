@@ -27,7 +27,8 @@ const maxSieves = 16
 // workOfByte is the number of comparisons that take as long as one byte in a sieve.
 const workOfByte = 4
 
-// After patience attempts in vain, skip makes only one attempt in as many calls. An attempt costs more than to test a rule.
+// patience limits the attempts to skip rules, since an attempt costs more than the test of a rule. After this many
+// attempts in vain, only one of as many calls makes an attempt.
 const patience = 16
 
 // skip returns how many of the next rules cannot apply to the present requests.
@@ -171,7 +172,7 @@ func (by aspect) keys(texts []text, nets []netip.Prefix) (all []string) {
 			slices.Reverse(key)
 		}
 		if t.how == equal {
-			key = append(key, 0) // No longer text begins with this.
+			key = append(key, 0) // The key then differs from the beginning of each longer text.
 		}
 		all = append(all, string(key))
 	}
