@@ -192,7 +192,7 @@ type Rewrite struct {
 	// Reverse undoes Path and Host in responses: in Location and Content-Location, and in the path and domain of
 	// cookies. With PathRegex, only a prefix may be replaced, as by /app/(.*) and /$1. It needs Path or Host,
 	// unless the listener's path_normalization is not strict. Without them, it shortens a URL with the client's
-	// host to a path.
+	// host to a path. A redirect from http to the same path by https keeps that scheme.
 	Reverse bool `json:"reverse"`
 	// TitleCase capitalizes the names of header fields for servers, as in Content-Type, if the client uses HTTP/2,
 	// which has them in lower case. Names from HTTP/1.1 clients always stay unchanged.

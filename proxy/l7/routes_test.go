@@ -66,6 +66,11 @@ func TestAnAddressInAResponseIsTheClients(t *testing.T) {
 	r.server(t, 0).Write("HTTP/1.1 302 F\r\nLocation: http://x/b\r\nSet-Cookie: a=1; Path=/\r\nSet-Cookie: b=2; Path=/b\r\nContent-Length: 0\r\n\r\n")
 	r.loop.Run()
 	has(t, "the client", c.Read(), []string{"\r\nLocation: /shop/b\r\nSet-Cookie: a=1; Path=/shop\r\nSet-Cookie: b=2; Path=/shop/b\r\n"})
+	c.Write("GET /shop/a HTTP/1.1\r\nHost: x\r\n\r\n")
+	r.loop.Run()
+	r.server(t, 0).Write("HTTP/1.1 301 M\r\nLocation: https://x/a\r\nContent-Length: 0\r\n\r\n")
+	r.loop.Run()
+	has(t, "a client that must use TLS", c.Read(), []string{"\r\nLocation: https://x/shop/a\r\n"})
 	r.settled(t)
 }
 

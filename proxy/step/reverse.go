@@ -23,6 +23,9 @@ type reversal struct {
 	*Reverse
 	host []byte // the host that the server got
 	text []byte // values that were changed
+	// again is the request's target if a redirect to it would repeat the request without TLS. Otherwise it is empty.
+	again  []byte
+	public []byte // This is the host that the client has named. It is set only with again.
 }
 
 var reversals = sync.Pool{New: func() any { return &reversal{} }}
@@ -38,6 +41,10 @@ func (d *Reverse) Request(r Request) Result {
 			v.host = append(append(v.host, ':'), port...)
 		}
 	}
+	v.again, v.public = v.again[:0], v.public[:0]
+	if method := string(r.Method()); !r.Secure() && (method == "GET" || method == "HEAD") {
+		v.again, v.public = append(v.again, r.Target()...), append(v.public, r.Host()...)
+	}
 	return Result{Responder: v, Ender: v}
 }
 
@@ -51,7 +58,12 @@ func (v *reversal) Response(*http1.Response) Response { return Response{Fields: 
 func (v *reversal) Change(f *http1.Field) {
 	at := len(v.text)
 	switch {
-	case http1.EqualFold(f.Name, "location"), http1.EqualFold(f.Name, "content-location"):
+	case http1.EqualFold(f.Name, "location"):
+		v.text = v.appendLocation(v.text, f.Value)
+		if bytes.HasPrefix(v.again, []byte("/")) && bytes.Equal(v.text[at:], v.again) {
+			v.text = slices.Insert(v.text, at, v.secureOrigin(f.Value)...)
+		}
+	case http1.EqualFold(f.Name, "content-location"):
 		v.text = v.appendLocation(v.text, f.Value)
 	case http1.EqualFold(f.Name, "set-cookie"):
 		v.text = v.appendCookie(v.text, f.Value)
@@ -86,6 +98,23 @@ func (v *reversal) appendLocation(dst, location []byte) []byte {
 		dst = slices.Insert(dst, at, '/', '.')
 	}
 	return dst
+}
+
+// secureOrigin returns the scheme and the host to which a server sends a client that must use TLS. Without them, the client
+// would repeat its request for ever. It returns nil if the location has another scheme.
+func (v *reversal) secureOrigin(location []byte) []byte {
+	const scheme = "https://"
+	if len(location) < len(scheme) || !http1.EqualFold(location[:len(scheme)], scheme) {
+		return nil
+	}
+	host := v.public
+	if v.Host == "" || len(host) == 0 { // The server knows the client's name for it, and may name the port for TLS.
+		host = location[len(scheme):]
+		if end := bytes.IndexAny(host, "/?#"); end >= 0 {
+			host = host[:end]
+		}
+	}
+	return append([]byte(scheme), host...)
 }
 
 // sameHost reports whether two hosts are the same. A port matters if both have one.

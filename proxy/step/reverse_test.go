@@ -55,3 +55,35 @@ func TestReverse(t *testing.T) {
 		})
 	}
 }
+
+// posted is a request with the method POST.
+type posted struct{ *asked }
+
+func (posted) Method() []byte { return []byte("POST") }
+
+// Such a redirect once became a path, so the client asked again without TLS, and for ever.
+func TestARedirectToTLSStaysOne(t *testing.T) {
+	own, inner := &Reverse{Prefix: "/shop", Path: "/"}, &Reverse{Prefix: "/shop", Path: "/", Host: "inner:8080"}
+	plain := &asked{host: "www.example", target: "/shop/a?b"}
+	for _, tt := range []struct {
+		name       string
+		reverse    *Reverse
+		request    Request
+		from, want string
+	}{
+		{"the client's host", own, plain, "https://www.example/a?b", "https://www.example/shop/a?b"},
+		{"with the port for TLS", own, plain, "HTTPS://www.example:8443/a?b", "https://www.example:8443/shop/a?b"},
+		{"the server's host", inner, plain, "https://inner/a?b", "https://www.example/shop/a?b"},
+		{"another path, from a server that speaks TLS itself", inner, plain, "https://inner/a/", "/shop/a/"},
+		{"back to a form", inner, posted{plain}, "https://inner/a?b", "/shop/a?b"},
+		{"a client with TLS", inner, &asked{host: "www.example", target: "/shop/a?b", secure: true}, "https://inner/a?b", "/shop/a?b"},
+		{"without TLS, as after a new cookie", inner, plain, "http://inner/a?b", "/shop/a?b"},
+	} {
+		result := tt.reverse.Request(tt.request)
+		f := Field("Location", tt.from)
+		if result.Responder.Response(&http1.Response{}).Fields.Change(&f); string(f.Value) != tt.want {
+			t.Errorf("%s: %s becomes %q, want %q", tt.name, tt.from, f.Value, tt.want)
+		}
+		result.Ender.End(Outcome{})
+	}
+}
