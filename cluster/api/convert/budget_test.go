@@ -123,6 +123,7 @@ func sums() []shape {
 		{"bytes beyond ASCII", n, "server { <location /p#/ {\nif ($uri ~* \"[\\x80-\\xff]\") {\nreturn 403;\n}\nproxy_pass http://192.0.2.1;\n}\n> }"},
 		{"error pages from another server", n, "server { location @old { proxy_pass http://192.0.2.2; } <location /p#/ {\nerror_page 502 = @old;\nproxy_pass http://@;\n}\n> }"},
 		{"rewrites and their locations", n, "server { <rewrite ^/o#/(.*)$ /p#/$1 last;\n><location /p#/ {\nproxy_pass http://192.0.2.1;\n}\n> }"},
+		{"rewrites with a class", n, "server { <rewrite ^/p#/([^/]+)$ /n#/$1 last;\n> location / { proxy_pass http://192.0.2.1; } }"},
 		{"aliases", n, "server { <location /p#/ {\nalias /srv/#/;\n}\n> }"},
 		{"streams", n, "stream { <server {\nlisten #;\nproxy_pass @:80;\n}\n> }"},
 		{"instances", k, "<vrrp_instance i# {\ninterface eth0\nvirtual_ipaddress {\n@\n}\n}\n>"},

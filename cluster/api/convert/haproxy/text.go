@@ -5,10 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
-	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
@@ -60,22 +58,11 @@ func (t text) holds(s string) bool {
 }
 
 // regexes caches the results of the method compiled, since each of a thousand rules may try a list of as many regexes.
-var regexes struct {
-	sync.Mutex
-	of map[text]*regexp.Regexp
-}
-
-// maxRegexes bounds the memory of that cache.
-const maxRegexes = 10_000
+var regexes convert.Memo[text, *regexp.Regexp]
 
 // compiled returns the condition as a regex for the whole text, or nil if it is no valid one.
 func (t text) compiled() *regexp.Regexp {
-	regexes.Lock()
-	defer regexes.Unlock()
-	if regexes.of == nil || len(regexes.of) > maxRegexes {
-		regexes.of = map[text]*regexp.Regexp{}
-	}
-	return directive.Once(regexes.of, t, func() *regexp.Regexp {
+	return regexes.Get(t, func() *regexp.Regexp {
 		r, _ := regexp.Compile(`\A(?:` + regexOf([]text{t}, anyByte) + `)\z`) // The reader of the condition reports an invalid one.
 		return r
 	})

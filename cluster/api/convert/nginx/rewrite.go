@@ -180,7 +180,7 @@ func (p place) rewritten() region {
 	look = func(re *syntax.Regexp, optional string) {
 		switch {
 		case re.Op == syntax.OpCapture:
-			groups["$"+strconv.Itoa(re.Cap)] = "(?:" + withoutGroups(re.Sub[0].String()) + ")" + optional
+			groups["$"+strconv.Itoa(re.Cap)] = "(?:" + withoutGroups(printed(re.Sub[0])) + ")" + optional
 		case re.Op == syntax.OpQuest, re.Op == syntax.OpStar, re.Op == syntax.OpAlternate, re.Op == syntax.OpRepeat && re.Min == 0:
 			optional = "?" // A group that takes no part in the match is empty.
 		}
@@ -197,6 +197,24 @@ func (p place) rewritten() region {
 		end = m[1]
 	}
 	return region{whole: whole + regexp.QuoteMeta(path[end:])}
+}
+
+// printedRegexes caches the results of printed. Go looks at each letter of Unicode to print a class such as [^/], which takes
+// milliseconds.
+var printedRegexes convert.Memo[string, string]
+
+// printed returns the text of a parsed regex.
+func printed(re *syntax.Regexp) string {
+	return printedRegexes.Get(string(appendTree(nil, re)), re.String)
+}
+
+// appendTree appends all that a parsed regex consists of.
+func appendTree(to []byte, re *syntax.Regexp) []byte {
+	to = fmt.Appendf(to, "(%d %d %d %d %q %d", re.Op, re.Flags, re.Min, re.Max, re.Name, re.Rune)
+	for _, sub := range re.Sub {
+		to = appendTree(to, sub)
+	}
+	return append(to, ')')
 }
 
 // atOneFile reports whether a rewrite has led all requests of a place to the same path. Whoever writes that
@@ -245,8 +263,7 @@ func (s *site) relocate(p place) {
 	}
 	s.lineFeedAgain(p, d, now)
 	l := s.likelyLocation(p.target, now)
-	s.draft.Spend(d.At, len(s.server.root.inner)/32)
-	others := slices.DeleteFunc(slices.Clone(s.server.root.inner), p.cannotReach)
+	others := s.withinReach(p, d)
 	slices.SortStableFunc(others, func(a, b *location) int { return cmp.Compare(len(b.prefix), len(a.prefix)) })
 	from, to, replaces := p.replacedPrefix()
 	several := false
@@ -291,11 +308,17 @@ func (s *site) relocate(p place) {
 	s.arrive(p, l)
 }
 
-// cannotReach reports whether the beginning of the rewritten paths shows that a location gets none of them. That includes
-// a path to which the location would add a slash.
-func (p place) cannotReach(l *location) bool {
+// withinReach returns the locations that may get some of the paths of a rewrite, or add a slash to one. It goes by the
+// beginning of these paths.
+func (s *site) withinReach(p place, rewrite *directive.Directive) (all []*location) {
+	s.draft.Spend(rewrite.At, len(s.server.root.inner)/64)
 	begin := p.target[:strings.IndexAny(p.target+"$", "$?%")]
-	return l.regex == nil && !strings.HasPrefix(l.prefix, begin) && !strings.HasPrefix(begin, l.prefix)
+	for _, l := range s.server.root.inner {
+		if l.regex != nil || strings.HasPrefix(l.prefix, begin) || strings.HasPrefix(begin, l.prefix) {
+			all = append(all, l)
+		}
+	}
+	return all
 }
 
 // likelyLocation returns the location for most of the rewritten paths. It tries a sample of them, and leaves out the

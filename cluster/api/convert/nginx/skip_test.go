@@ -2,6 +2,7 @@ package nginx
 
 import (
 	"fmt"
+	"regexp/syntax"
 	"slices"
 	"strings"
 	"testing"
@@ -74,5 +75,17 @@ func TestEachLineWithoutItsRouteIsReported(t *testing.T) {
 	}
 	if want := []string{"server {...}", "return 404", "return 404", "proxy_pass http://two"}; !slices.Equal(texts, want) {
 		t.Errorf("the lost lines are %q, want %q", texts, want)
+	}
+}
+
+func TestSimilarRegexesAreNotPrintedAlike(t *testing.T) {
+	for _, regex := range []string{`[^/]+`, `[^.]+`, `[^/]+?`, `[^/]*`, `a{2,3}`, `a{2,4}`, `a{1,3}`, `ab`, `(?i)ab`, `(a)b`, `(?P<n>a)b`, `a(b)`, `.`, `(?s).`, `[^/]+`} {
+		re, err := syntax.Parse(regex, syntax.Perl)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, want := printed(re), re.String(); got != want {
+			t.Errorf("%s is printed as %s, want %s", regex, got, want)
+		}
 	}
 }
