@@ -4,7 +4,8 @@ package cgi
 
 import (
 	"bytes"
-	"cmp"
+	"hash/maphash"
+	"math/bits"
 	"slices"
 	"strconv"
 
@@ -13,15 +14,16 @@ import (
 
 // Variables collects the variables of one request. It keeps its memory for the next one.
 type Variables struct {
-	found []variable
-	list  []http1.Field
-	text  []byte // the buffer for names and values that are made here
+	list    []http1.Field
+	sources []source // There is one for each variable in list.
+	// places is a hash table of the names, with open addressing. It has their indexes in list plus one, or 0.
+	// A map would allocate each name, and sorting took a twentieth of the time of a request.
+	places []int32
+	text   []byte // the buffer for names and values that are made here
 }
 
-type variable struct {
-	name, value []byte
-	source      source
-}
+// seed keeps clients from choosing names that have the same hash.
+var seed = maphash.MakeSeed()
 
 // source says where a variable comes from. Of several variables with one name, those of the first source count.
 type source uint8
@@ -37,17 +39,18 @@ const (
 // request's head, and of two variables in it with the same name, the first counts. Names in omit are left out.
 // user is the name of the authenticated user, or empty.
 func (v *Variables) Collect(req *http1.Request, own []http1.Field, omit []string, user string) []http1.Field {
-	v.found, v.list, v.text = v.found[:0], v.list[:0], v.text[:0]
+	v.reset(len(omit) + len(own) + len(req.Fields) + 3)
 	var length, mediaType []byte
 	if req.HasLength() {
 		v.text = strconv.AppendInt(v.text, req.ContentLength, 10)
 		length = v.text
 	}
 	for _, name := range omit {
-		v.found = append(v.found, variable{v.keep(name), nil, omitted})
+		v.add(v.keep(name), nil, omitted)
 	}
+	omissions := len(v.list)
 	for _, f := range own {
-		v.found = append(v.found, variable{f.Name, f.Value, given})
+		v.add(f.Name, f.Value, given)
 	}
 	for _, f := range req.Fields {
 		if mediaType == nil && http1.EqualFold(f.Name, "content-type") {
@@ -55,24 +58,51 @@ func (v *Variables) Collect(req *http1.Request, own []http1.Field, omit []string
 		}
 		v.addHeader(f)
 	}
-	v.found = append(v.found, variable{nameLength, length, given}, variable{nameType, mediaType, given})
+	v.add(nameLength, length, given)
+	v.add(nameType, mediaType, given)
 	if user != "" {
-		v.found = append(v.found, variable{nameUser, v.keep(user), given})
+		v.add(nameUser, v.keep(user), given)
 	}
-	slices.SortStableFunc(v.found, func(a, b variable) int {
-		return cmp.Or(bytes.Compare(a.name, b.name), cmp.Compare(a.source, b.source))
-	})
-	for rest := v.found; len(rest) > 0; {
-		n := 1
-		for n < len(rest) && bytes.Equal(rest[n].name, rest[0].name) {
-			n++
-		}
-		if rest[0].source != omitted {
-			v.list = append(v.list, http1.Field{Name: rest[0].name, Value: v.valueOf(rest[:n])})
-		}
-		rest = rest[n:]
+	return v.list[omissions:]
+}
+
+// reset forgets the last request, and makes room for this many variables.
+func (v *Variables) reset(most int) {
+	v.list, v.sources, v.text = v.list[:0], v.sources[:0], v.text[:0]
+	size := 2 << bits.Len(uint(most)) // More than half of the places stay free.
+	v.places = slices.Grow(v.places[:0], size)[:size]
+	clear(v.places)
+}
+
+// add adds a variable, unless an earlier source has its name. Repeated header fields become one list.
+func (v *Variables) add(name, value []byte, from source) {
+	value = slices.Clip(value) // Appending to it must not overwrite the request.
+	place := v.place(name)
+	if *place == 0 {
+		v.list, v.sources = append(v.list, http1.Field{Name: name, Value: value}), append(v.sources, from)
+		*place = int32(len(v.list))
+		return
 	}
-	return v.list
+	switch known, was := &v.list[*place-1], &v.sources[*place-1]; {
+	case from < *was:
+		known.Value, *was = value, from
+	case from == *was && from >= header:
+		separator := ", "
+		if string(name) == "HTTP_COOKIE" {
+			separator = "; " // RFC 9113 section 8.2.3
+		}
+		known.Value = append(append(known.Value, separator...), value...)
+	}
+}
+
+// place returns the place of a name in the hash table, or a free place for it.
+func (v *Variables) place(name []byte) *int32 {
+	for i := maphash.Bytes(seed, name); ; i++ {
+		place := &v.places[i&uint64(len(v.places)-1)]
+		if *place == 0 || bytes.Equal(v.list[*place-1].Name, name) {
+			return place
+		}
+	}
 }
 
 var (
@@ -109,25 +139,5 @@ func (v *Variables) addHeader(f http1.Field) {
 		}
 		v.text = append(v.text, c)
 	}
-	v.found = append(v.found, variable{v.text[at:], f.Value, from})
-}
-
-// valueOf returns the value of variables with one name. Repeated header fields become one list.
-func (v *Variables) valueOf(same []variable) []byte {
-	first := same[0]
-	if len(same) == 1 || first.source == given {
-		return first.value
-	}
-	separator := ", "
-	if string(first.name) == "HTTP_COOKIE" {
-		separator = "; " // RFC 9113 section 8.2.3
-	}
-	at := len(v.text)
-	v.text = append(v.text, first.value...)
-	for _, next := range same[1:] {
-		if next.source == first.source {
-			v.text = append(append(v.text, separator...), next.value...)
-		}
-	}
-	return v.text[at:]
+	v.add(v.text[at:], f.Value, from)
 }

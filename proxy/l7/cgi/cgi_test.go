@@ -3,7 +3,9 @@ package cgi
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -37,9 +39,58 @@ func TestVariables(t *testing.T) {
 		for _, f := range new(Variables).Collect(&req, tt.own, tt.omit, tt.user) {
 			got = append(got, string(f.Name)+"="+string(f.Value))
 		}
-		if strings.Join(got, " ") != tt.want {
+		if slices.Sort(got); strings.Join(got, " ") != tt.want {
 			t.Errorf("%s: %q, want %s", tt.name, got, tt.want)
 		}
+	}
+}
+
+// numbered returns a request with these many fields, and then with the same names again.
+func numbered(t testing.TB, names int) *http1.Request {
+	head := "GET / HTTP/1.0\r\n"
+	for i := range 2 * names {
+		head += fmt.Sprintf("X-%d: %d\r\n", i%names, i)
+	}
+	var req http1.Request
+	if _, err := req.Parse([]byte(head+"\r\n"), &http1.Limits{Fields: 1000, Line: 100, Head: 1 << 20}); err != nil {
+		t.Fatal(err)
+	}
+	return &req
+}
+
+func TestVariablesOfManyFieldsAndOfOneRequestAfterAnother(t *testing.T) {
+	var v Variables
+	for _, names := range []int{1, 500, 3, 64} {
+		req := numbered(t, names)
+		got := v.Collect(req, nil, []string{"CONTENT_LENGTH", "CONTENT_TYPE"}, "")
+		if len(got) != names {
+			t.Fatalf("%d names give %d variables", names, len(got))
+		}
+		for i, f := range got {
+			if want := fmt.Sprintf("HTTP_X_%d=%d, %d", i, i, i+names); string(f.Name)+"="+string(f.Value) != want {
+				t.Fatalf("%s=%s, want %s", f.Name, f.Value, want)
+			}
+		}
+		for i, f := range req.Fields {
+			if string(f.Name) != fmt.Sprint("X-", i%names) {
+				t.Fatalf("field %d of the request has changed to %q", i, f.Name)
+			}
+		}
+	}
+}
+
+func BenchmarkVariables(b *testing.B) {
+	var own []http1.Field
+	for _, name := range strings.Fields("SERVER_PROTOCOL SERVER_NAME SERVER_ADDR SERVER_PORT REMOTE_ADDR REMOTE_PORT REQUEST_SCHEME " +
+		"REQUEST_METHOD REQUEST_URI QUERY_STRING DOCUMENT_ROOT DOCUMENT_URI SCRIPT_NAME SCRIPT_FILENAME REDIRECT_STATUS") {
+		own = append(own, field(name, "value"))
+	}
+	req := numbered(b, 12)
+	req.Fields = req.Fields[:12]
+	var v Variables
+	b.ReportAllocs()
+	for b.Loop() {
+		v.Collect(req, own, nil, "")
 	}
 }
 
