@@ -5,6 +5,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pharos-lb/pharos/proxy/l7/engine/socket"
 )
 
 const (
@@ -93,12 +95,26 @@ func (b *batch) receive(fd int, named bool) (int, unix.Errno) {
 	}
 }
 
+// receiveOne is like receive, for one datagram on a connected socket. It costs less, since recvmmsg goes on until it
+// finds the socket empty, and reads a header for each try.
+func (b *batch) receiveOne(fd int) (int, unix.Errno) {
+	size, errno := socket.Recv(fd, b.bytes[0][:])
+	b.messages[0].n = uint32(size)
+	return 1, errno
+}
+
 // datagram returns the i-th received datagram.
 func (b *batch) datagram(i int) []byte { return b.bytes[i][:b.messages[i].n] }
 
 // reply sends the first n datagrams to one client, and returns how many the
 // system accepted.
 func (b *batch) reply(fd, n int, to *address, as *control) int {
+	if n == 1 && as.size() == 0 { // This call needs no header either.
+		if sendDatagramTo(fd, b.datagram(0), unsafe.Pointer(to), to.size()) != 0 {
+			return 0
+		}
+		return 1
+	}
 	for i := range n {
 		m := &b.messages[i]
 		b.vectors[i].SetLen(int(m.n))
@@ -170,9 +186,12 @@ func (c *control) answer() control {
 
 // sendDatagram sends b on a connected socket, without waiting. b may be empty,
 // but not nil.
-func sendDatagram(fd int, b []byte) unix.Errno {
+func sendDatagram(fd int, b []byte) unix.Errno { return sendDatagramTo(fd, b, nil, 0) }
+
+// sendDatagramTo is like sendDatagram, with a socket address of this size.
+func sendDatagramTo(fd int, b []byte, to unsafe.Pointer, size uint32) unix.Errno {
 	for {
-		_, _, errno := unix.RawSyscall6(unix.SYS_SENDTO, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, 0, 0)
+		_, _, errno := unix.RawSyscall6(unix.SYS_SENDTO, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, uintptr(to), uintptr(size))
 		if errno != unix.EINTR {
 			return errno
 		}

@@ -148,6 +148,32 @@ func TestUDPAnswersFromTheAddressAsked(t *testing.T) {
 	}
 }
 
+// The proxy expects one answer, and reads only that at first.
+func TestUDPSeveralAnswersToOneDatagramArriveInOrder(t *testing.T) {
+	server, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = server.Close() }()
+	_ = server.SetDeadline(time.Now().Add(patience))
+	c := newUDPBench(t, "127.0.0.1:0", patience, DefaultFlows, server.LocalAddr().(*net.UDPAddr).AddrPort()).client("127.0.0.1")
+	_, _ = c.Write([]byte("question"))
+	b := make([]byte, 100)
+	_, flow, err := server.ReadFromUDPAddrPort(b)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const answers = 2*batchSize + 2
+	for size := range answers { // The first answer is empty.
+		_, _ = server.WriteToUDPAddrPort(b[:size], flow)
+	}
+	for size := range answers {
+		if n, err := c.Read(b); n != size || err != nil {
+			t.Fatalf("an answer has %d bytes (%v), want %d", n, err, size)
+		}
+	}
+}
+
 func TestUDPClientsAreKeptApart(t *testing.T) {
 	one, _ := proxytest.UDP(t, "127.0.0.1:0", "1")
 	two, _ := proxytest.UDP(t, "127.0.0.1:0", "2")
@@ -363,8 +389,9 @@ func TestUDPMemoryOfAFlow(t *testing.T) {
 	debug.FreeOSMemory() // otherwise memory that other tests have freed could be used again unnoticed
 	before := resident(t)
 	for i := range flows {
-		// The clients have different addresses of 127/8, so that ports do not run out.
-		from := netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 1, byte(i >> 8), byte(i)}), 40000)
+		// The clients have different addresses of 127/8, so that ports do not run out. They use the listener's port.
+		// The kernel may give any other one to a new flow, and binds it to all addresses for a moment.
+		from := netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 1, byte(i >> 8), byte(i)}), b.socket.Address().Port())
 		c, err := net.DialUDP("udp", net.UDPAddrFromAddrPort(from), net.UDPAddrFromAddrPort(b.socket.Address()))
 		if err != nil {
 			t.Fatal(err)

@@ -292,7 +292,7 @@ func (p *packets) toServer(f *flow, b []byte) {
 // which the client had sent.
 func (p *packets) fromServer(f *flow) {
 	for range maxBatches {
-		n, errno := p.loop.in.receive(f.fd, false)
+		n, errno := p.receiveAnswers(f)
 		if errno != 0 {
 			if gone(errno) {
 				p.move(f, errno)
@@ -312,6 +312,15 @@ func (p *packets) fromServer(f *flow) {
 			return
 		}
 	}
+}
+
+// receiveAnswers reads the server's datagrams. If one answer is due, it reads only one. Should there be more,
+// epoll reports the socket again.
+func (p *packets) receiveAnswers(f *flow) (int, unix.Errno) {
+	if f.requests == f.responses+1 {
+		return p.loop.in.receiveOne(f.fd)
+	}
+	return p.loop.in.receive(f.fd, false)
 }
 
 // gone reports whether an error means that the server cannot be reached, as

@@ -38,9 +38,9 @@ type Socket struct {
 // choose; see Address.
 func Bind(address netip.AddrPort) (*Socket, error) { return bind(address, unix.SOCK_STREAM) }
 
-// BindUDP opens a UDP socket, as Bind does. The socket reports the destination
-// address of each datagram (IP_PKTINFO, ip(7)), so that the answer can be sent
-// from that address even if the socket is bound to the unspecified address.
+// BindUDP opens a UDP socket, as Bind does. If it is bound to the unspecified
+// address, it reports the destination address of each datagram (IP_PKTINFO,
+// ip(7)), so that the answer can be sent from that address.
 func BindUDP(address netip.AddrPort) (*Socket, error) { return bind(address, unix.SOCK_DGRAM) }
 
 func bind(address netip.AddrPort, kind int) (*Socket, error) {
@@ -64,7 +64,7 @@ func bind(address netip.AddrPort, kind int) (*Socket, error) {
 	if err != nil {
 		return nil, os.NewSyscallError("socket", err)
 	}
-	if err := setUp(fd, family, kind, sa); err != nil {
+	if err := setUp(fd, family, kind, sa, ip.IsUnspecified()); err != nil {
 		_ = unix.Close(fd)
 		return nil, err
 	}
@@ -85,7 +85,7 @@ func bind(address netip.AddrPort, kind int) (*Socket, error) {
 	return s, nil
 }
 
-func setUp(fd, family, kind int, sa unix.Sockaddr) error {
+func setUp(fd, family, kind int, sa unix.Sockaddr, anyAddress bool) error {
 	// Connections in TIME-WAIT from before a restart must not keep the port. With
 	// UDP, the option would let other processes take over the port unnoticed.
 	if kind == unix.SOCK_STREAM {
@@ -104,7 +104,7 @@ func setUp(fd, family, kind int, sa unix.Sockaddr) error {
 			return os.NewSyscallError("setsockopt IPV6_V6ONLY", err)
 		}
 	}
-	if kind == unix.SOCK_DGRAM {
+	if kind == unix.SOCK_DGRAM && anyAddress {
 		level, option := unix.IPPROTO_IP, unix.IP_PKTINFO
 		if family == unix.AF_INET6 {
 			level, option = unix.IPPROTO_IPV6, unix.IPV6_RECVPKTINFO
