@@ -92,6 +92,7 @@ func cases() []benchCase {
 		{name: "http-many", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 2000}},
 		{name: "http-send-proxy", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 1000}, proxied: true, only: []string{"pharos", "haproxy"}},
 		{name: "http-upload", unit: "requests", cores: 2, load: h2load{port: httpPort, path: "/upload", connections: 32, http1: true, body: "64k"}},
+		{name: "http-upload-1m", unit: "requests", cores: 2, load: h2load{port: httpPort, path: "/upload", connections: 16, http1: true, body: "1m"}, splice: true},
 		{name: "http-server-close", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/close", connections: 64}},
 		{name: "http-fields", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 64, agent: browser, cookie: "session=" + strings.Repeat("x", 3000)}},
 		{name: "http-gzip", unit: "requests", cores: 2, load: wrk{port: httpPort, path: contentPath, connections: 64, accept: "gzip"}, content: compressed},

@@ -71,7 +71,7 @@ http {
     location = /small { return 200 %[3]q; }
     location = /close { keepalive_timeout 0; return 200 %[3]q; }
     # A return would answer before the body has arrived.
-    location = /upload { client_body_buffer_size 128k; proxy_pass_request_body off; proxy_set_header Content-Length ""; proxy_pass http://127.0.0.1:$server_port/small; }
+    location = /upload { client_body_buffer_size 1m; proxy_pass_request_body off; proxy_set_header Content-Length ""; proxy_pass http://127.0.0.1:$server_port/small; }
     location = /route2/small { return 200 %[3]q; }
   }
 }
@@ -150,7 +150,7 @@ func startNginx(_ context.Context, b *box, c benchCase, cores string) (*Process,
 load_module %[6]s/usr/lib/nginx/modules/ngx_stream_module.so;
 events { worker_connections %[3]d; }
 http {
-  access_log %[1]s/nginx.access combined buffer=32k; client_body_buffer_size 128k; keepalive_requests 1000000000; keepalive_timeout 75s;
+  access_log %[1]s/nginx.access combined buffer=32k; client_body_buffer_size 1m; keepalive_requests 1000000000; keepalive_timeout 75s;
   client_body_temp_path %[1]s/n1; proxy_temp_path %[1]s/n2; fastcgi_temp_path %[1]s/n3; uwsgi_temp_path %[1]s/n4; scgi_temp_path %[1]s/n5;
   ssl_certificate %[4]s; ssl_certificate_key %[5]s; ssl_protocols TLSv1.2 TLSv1.3; ssl_ecdh_curve %[7]s; http2_max_requests 1000000000;
 `, b.dir, c.cores, max(8000, c.idle+100), b.tls.chainFile, b.tls.keyFile, b.o.Peers, c.curves())

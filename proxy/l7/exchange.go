@@ -312,7 +312,7 @@ func (x *exchange) release() {
 	}
 	x.watchdog.disarm()
 	x.upload.dropGathered()
-	x.upload.unsent = nil
+	x.upload.unsent, x.upload.spliced = nil, false
 	x.upload.uncount()
 	x.answer.dropInspection()
 	if !x.isCopy && !x.l.Probe {

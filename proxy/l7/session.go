@@ -105,6 +105,9 @@ func (s *session) Data(b []byte) {
 		return
 	}
 	s.advance(b)
+	if len(b) >= splicePiece {
+		s.splice()
+	}
 }
 
 // fresh reports whether nothing has been read of the connection.
@@ -251,7 +254,7 @@ func (s *session) passBody(b []byte) (n int, more bool) {
 	}
 	done := s.body.Done()
 	if done {
-		s.phase = awaitResponse
+		s.phase, s.closeAfter = awaitResponse, s.closeAfter || s.lostSpliced()
 	}
 	if len(data) > 0 || done {
 		s.x.watchdog.touch()

@@ -9,6 +9,7 @@ type upload struct {
 	gathering *gathering // the part of the body that no server has got yet; nil: there is none
 	spare     *gathering // It is reused for each body that the listener waits for, and is nil before the first one.
 	measured  int64      // These bytes were added to w.measured.
+	spliced   bool       // A part of the body may have passed by splice(2).
 	unsent    []byte     // The server has not been sent this part of a held body.
 }
 

@@ -200,38 +200,6 @@ func (u *serverConn) pushBack() {
 	}
 }
 
-const (
-	// spliceFrom is the least number of remaining bytes for which splice(2) is used.
-	spliceFrom = 256 << 10
-	// spliceRest is how many bytes at the end of a body are not spliced. By reading them, the proxy
-	// notices if the server sends more than it has announced.
-	spliceRest = 16 << 10
-)
-
-// splice passes most of a long body on with splice(2), which saves copying it through the process.
-func (u *serverConn) splice() {
-	x := u.x
-	if x == nil || u.framed || x.steps.effects.needsBody() || x.state != responding || u.res.Left() < spliceFrom || x.answer.pending() > 0 {
-		return
-	}
-	if c, ok := u.conn.(engine.Splicer); ok {
-		if to := x.down.direct(); to != nil {
-			c.SpliceTo(to, u.res.Left()-spliceRest)
-		}
-	}
-}
-
-// Spliced implements [engine.SpliceHandler].
-func (u *serverConn) Spliced(n int) (more bool) {
-	if u.x == nil {
-		return false
-	}
-	u.x.watchdog.touch()
-	u.res.Skip(n)
-	u.x.answer.bytes += int64(n)
-	return true
-}
-
 // complete is called when the response has ended.
 func (u *serverConn) complete(keep bool) {
 	x := u.x

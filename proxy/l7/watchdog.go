@@ -38,7 +38,7 @@ func (d *watchdog) timeout() (limit time.Duration, why reason) {
 	case x.attempt.up == nil || !x.attempt.up.open():
 		return h.Exchange, serverTimeout // the connection has a timer of its own
 	}
-	server := x.request.done || x.attempt.up.pending() > 0
+	server := x.request.done || x.attempt.up.pending() > 0 || x.upload.stuck()
 	if x.attempt.terms != nil && !x.headSent() && (server || x.request.grpc) {
 		return x.attempt.terms.Response, serverTimeout
 	}
@@ -56,7 +56,11 @@ func (d *watchdog) unread() bool {
 	}
 	// With splice(2), the bytes wait in the kernel, and nothing is pending.
 	to, isSocket := x.down.direct().(engine.Socket)
-	return isSocket && x.state == responding && socketFull(to)
+	if !isSocket || x.state != responding {
+		return false
+	}
+	full, known := socketFull(to)
+	return full || !known // No server is blamed without cause.
 }
 
 // watch arms the timer. Until the response's head has come, either of two timeouts may apply next, so the timer

@@ -6,14 +6,13 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
 )
 
-// socketFull reports whether a socket takes no more bytes now. In case of doubt it reports true, so that no server is
-// blamed without cause.
-func socketFull(s engine.Socket) bool {
+// socketFull reports whether a socket takes no more bytes now. known is false if that cannot be found out.
+func socketFull(s engine.Socket) (full, known bool) {
 	fd, err := s.Duplicate()
 	if err != nil {
-		return true
+		return false, false
 	}
 	defer func() { _ = unix.Close(fd) }()
 	ready, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, 0)
-	return err != nil || ready == 0
+	return ready == 0, err == nil
 }

@@ -1,19 +1,15 @@
 package l7
 
 import (
-	"context"
 	"io"
 	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
 	"github.com/pharos-lb/pharos/proxy/l7/engine/choice"
-	"github.com/pharos-lb/pharos/proxy/l7/engine/socket"
-	"github.com/pharos-lb/pharos/proxy/policy/health"
-	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/proxytest"
-	"github.com/pharos-lb/pharos/proxy/site"
 )
 
 // The bytes of a spliced body wait in the kernel, so that nothing is pending in the process.
@@ -38,51 +34,66 @@ func stallSpliced(t *testing.T, kind choice.Kind, sends bool, want string) {
 		}
 		_, _ = io.Copy(io.Discard, c)
 	}
-	servers := []pool.ServerSpec{{Name: "a", Address: proxytest.TCP(t, serve), Weight: 1}, {Name: "b", Address: proxytest.TCP(t, serve), Weight: 1}}
-	r := newRig() // Only its pool and its listener are used.
-	r.pool.Update(filled(pool.Spec{Servers: servers, Health: health.Config{MaxFails: 1, FailTimeout: time.Hour}}))
-	r.terms(func(t *pool.Terms) { t.Connect = time.Minute })
-	r.serve(func(s *site.Site) { s.HTTP.Header = time.Minute })
-	s, err := New(r.w.log, DefaultTimeouts(), 1, WithEngine(kind))
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- s.Run(ctx) }()
-	defer func() { stop(); <-ended }()
-	front := proxytest.TCP(t, func(c *net.TCPConn) {
-		_ = c.SetWriteBuffer(1 << 20) // The kernel does not enlarge this buffer, so a full socket stays full.
-		if fd, err := socket.Descriptor(c); err == nil {
-			s.Adopt(fd, s.Sessions(r.l))
-		}
-	})
-	c, err := net.Dial("tcp", front.String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = c.Close() }()
-	_ = c.SetDeadline(time.Now().Add(time.Minute))
+	r, c := newSocketRig(t, kind, serve)
 	_, _ = io.WriteString(c, get)
 	if _, err := c.Read(make([]byte, 1000)); err != nil {
 		t.Fatal(err)
 	}
 	close(begun)
 
-	// The test makes the time run out, since a short timeout could come too early on a busy machine.
-	loop := s.loops[0]
-	proxytest.Eventually(t, "the body stands still", func() bool {
-		expired := make(chan bool)
-		loop.Post(func() {
-			x := &s.workers[loop].sessions[0].x
-			still := !sends || loop.Now()-x.watchdog.moved > 50*time.Millisecond && socketFull(x.front.(engine.Socket))
-			if still {
-				x.watchdog.moved -= x.site.HTTP.Exchange
-				x.watchdog.expired()
+	r.runOutOfTime(t, func(x *exchange) bool { return !sends || stands(x, x.front) })
+	r.endedBy(t, want)
+}
+
+func TestWhoIsBlamedForASplicedUploadThatStandsStill(t *testing.T) {
+	proxytest.EachEngine(t, func(t *testing.T, kind choice.Kind) {
+		t.Run("the client stops sending", func(t *testing.T) { stallUpload(t, kind, true, "request-timeout") })
+		t.Run("the server stops reading", func(t *testing.T) { stallUpload(t, kind, false, "server-timeout") })
+	})
+}
+
+func stallUpload(t *testing.T, kind choice.Kind, reads bool, want string) {
+	var stops atomic.Bool
+	r, c := newSocketRig(t, kind, func(c *net.TCPConn) {
+		_ = c.SetReadBuffer(1 << 20)
+		for piece := make([]byte, 64<<10); !stops.Load(); {
+			if _, err := c.Read(piece); err != nil {
+				return
 			}
-			expired <- still
-		})
-		return <-expired
+		}
+		<-t.Context().Done()
+	})
+	r.uploadUntilSpliced(t, c)
+	if stops.Store(!reads); !reads {
+		go func() { _, _ = io.Copy(c, zeros{}) }()
+	}
+	r.runOutOfTime(t, func(x *exchange) bool {
+		server := x.attempt.up.(*serverConn).conn
+		if reads {
+			full, _ := socketFull(server.(engine.Socket))
+			return !full && server.Pending() == 0
+		}
+		return stands(x, server)
 	})
 	r.endedBy(t, want)
+}
+
+// stands reports whether an exchange has waited for a while because a receiver's socket is full.
+func stands(x *exchange, receiver engine.Conn) bool {
+	full, known := socketFull(receiver.(engine.Socket))
+	return x.w.loop.Now()-x.watchdog.moved > 50*time.Millisecond && (full || !known)
+}
+
+// runOutOfTime makes the watchdog expire as soon as still reports true. A short timeout could come too early on a busy machine.
+func (r *socketRig) runOutOfTime(t *testing.T, still func(*exchange) bool) {
+	proxytest.Eventually(t, "the body stands still", func() bool {
+		return r.ask(func(x *exchange) bool {
+			if !still(x) {
+				return false
+			}
+			x.watchdog.moved -= time.Hour
+			x.watchdog.expired()
+			return true
+		})
+	})
 }

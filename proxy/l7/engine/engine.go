@@ -113,6 +113,9 @@ type Splicer interface {
 	// meanwhile. most is the number of bytes after which the engine ends splicing;
 	// 0: no limit.
 	SpliceTo(to Conn, most int64) bool
+	// Lost reports whether the other connection has ever ended before it took all data that was received for it.
+	// Spliced has not counted that data, and later calls of Data continue behind it.
+	Lost() bool
 }
 
 // SpliceHandler is a handler that supports splicing.

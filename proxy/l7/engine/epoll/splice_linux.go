@@ -21,6 +21,9 @@ func (c *conn) SpliceTo(to engine.Conn, most int64) bool {
 	return true
 }
 
+// Lost implements [engine.Splicer].
+func (c *conn) Lost() bool { return c.stream.Lost() }
+
 // unsplice ends splicing. Data in the stream is lost.
 func (c *conn) unsplice() {
 	if c.to == nil {

@@ -131,6 +131,7 @@ func System(from, to, n int) (int, unix.Errno) {
 type Stream struct {
 	pipe    *pipe
 	limited bool
+	lost    bool
 	left    int64 // remaining bytes, if the stream is limited
 }
 
@@ -144,10 +145,14 @@ func (s *Stream) Holds() bool { return s.pipe != nil }
 // Drop drops this data.
 func (s *Stream) Drop(p *Pipes) {
 	if s.pipe != nil {
+		s.lost = s.lost || s.pipe.held > 0
 		p.give(s.pipe)
 		s.pipe = nil
 	}
 }
+
+// Lost reports whether the stream has ever dropped data.
+func (s *Stream) Lost() bool { return s.lost }
 
 // Outcome says why Move has stopped.
 type Outcome uint8

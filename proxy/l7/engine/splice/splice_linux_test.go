@@ -30,3 +30,25 @@ func TestAProcessHasOnlyAFewLargePipes(t *testing.T) {
 		}
 	}
 }
+
+func TestAStreamKnowsThatItHasLostData(t *testing.T) {
+	const source, receiver = -1, -2
+	for _, errno := range []unix.Errno{0, unix.EAGAIN, unix.EPIPE} {
+		pipes := Pipes{Call: func(_, to, _ int) (int, unix.Errno) {
+			if to == receiver && errno != 0 {
+				return 0, errno
+			}
+			return 10, 0
+		}}
+		var s Stream
+		s.Move(&pipes, source, receiver, true)
+		if want := errno == unix.EPIPE; s.Lost() != want {
+			t.Errorf("after sending with the result %d, Lost is not %v", errno, want)
+		}
+		s.Drop(&pipes)
+		if want := errno != 0; s.Lost() != want {
+			t.Errorf("after sending with the result %d and Drop, Lost is not %v", errno, want)
+		}
+		pipes.Close()
+	}
+}

@@ -1,0 +1,90 @@
+package l7
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/pharos-lb/pharos/proxy/l7/engine"
+	"github.com/pharos-lb/pharos/proxy/l7/engine/inmem"
+	"github.com/pharos-lb/pharos/proxy/site"
+	"github.com/pharos-lb/pharos/proxy/step"
+)
+
+// splicer is a client's connection that agrees to splice. The test moves the bytes.
+type splicer struct {
+	engine.Conn
+	most int64
+	lost bool
+}
+
+func (s *splicer) SpliceTo(_ engine.Conn, most int64) bool { s.most = most; return true }
+func (s *splicer) Lost() bool                              { return s.lost }
+
+// beginUpload sends a head, and two pieces of a body of this length.
+func (r *rig) beginUpload(length, piece int) (*inmem.Peer, *splicer) {
+	s := new(splicer)
+	c := r.loop.Connect(netip.MustParseAddrPort("192.0.2.1:4000"), func(c engine.Conn) engine.Handler {
+		s.Conn = c
+		return r.w.accept(r.l, s)
+	})
+	for _, part := range []string{fmt.Sprintf("%sContent-Length: %d\r\n\r\n", postHead, length), strings.Repeat("a", piece), strings.Repeat("b", piece)} {
+		c.Write(part)
+		r.loop.Run()
+	}
+	return c, s
+}
+
+type ignoring struct{}
+
+func (ignoring) Read([]byte, bool) {}
+
+func TestWhichUploadsAreSpliced(t *testing.T) {
+	withStep := func(wants step.Result) *rig {
+		r := newRig()
+		r.serve(func(s *site.Site) { s.Steps = []step.Step{(*wanting)(&wants)} })
+		return r
+	}
+	mirrored, _ := mirrorRig(t)
+	for name, row := range map[string]struct {
+		r             *rig
+		length, piece int
+		want          bool
+	}{
+		"a long body":               {newRig(), 1 << 20, splicePiece, true},
+		"a short body":              {newRig(), spliceFrom, splicePiece, false},
+		"a slow client":             {newRig(), 1 << 20, splicePiece - 1, false},
+		"a step reads the body":     {withStep(step.Result{Reader: ignoring{}}), 1 << 20, splicePiece, false},
+		"a step changes the body":   {withStep(step.Result{Body: &upper{}}), 1 << 20, splicePiece, false},
+		"the server speaks FastCGI": {withStep(step.Result{Gateway: &step.Gateway{Protocol: step.FastCGI}, Variables: &step.Made{}}), 1 << 20, splicePiece, false},
+		"a mirror gets a copy":      {mirrored, 1 << 20, splicePiece, false},
+	} {
+		_, s := row.r.beginUpload(row.length, row.piece)
+		if row.r.server(t, 0); s.most > 0 != row.want {
+			t.Errorf("%s: up to %d bytes are spliced, want some: %v", name, s.most, row.want)
+		}
+	}
+}
+
+// If spliced bytes were lost, the proxy has taken the beginning of the next request for the end of the body.
+func TestAConnectionEndsIfSplicedBytesWereLost(t *testing.T) {
+	const length = 1 << 20
+	for _, lost := range []bool{false, true} {
+		r := newRig()
+		c, s := r.beginUpload(length, splicePiece)
+		session := r.w.sessions[0]
+		session.Spliced(int(s.most))
+		s.lost = lost
+		c.Write(strings.Repeat("c", spliceRest))
+		r.loop.Run()
+		if got := session.x.request.bytes; got != length || !session.x.request.done {
+			t.Fatalf("%d bytes are counted, want the whole body", got)
+		}
+		r.server(t, 0).Write(reply)
+		r.loop.Run()
+		if got := c.Read(); !strings.HasSuffix(got, "ok") || c.EOF != lost {
+			t.Errorf("with lost bytes %v: the response is %q, and the connection has ended: %v", lost, got, c.EOF)
+		}
+	}
+}
