@@ -9,9 +9,12 @@ import (
 // This file writes responses in HTTP/1.1. The parts of a response are collected in the worker's buffer, so that one
 // system call sends them.
 
-// gather is how many bytes of a body are copied behind the head, so that one system call sends
-// both.
-const gather = 16 << 10
+const (
+	// gather is how many bytes of a body are copied behind the head, so that one system call sends both.
+	gather = 16 << 10
+	// Above this size, the copy is left to a connection that gathers pieces itself.
+	gatherAlways = 4 << 10
+)
 
 // interim implements downstream. HTTP/1.0 knows no informational responses.
 func (s *session) interim(res *http1.Response) {
@@ -55,7 +58,7 @@ func (s *session) data(b []byte) {
 	switch {
 	case s.phase != tunnel && s.framing == chunked:
 		s.w.out = http1.AppendChunk(out, b)
-	case len(out) > 0 && len(b) <= gather:
+	case len(out) > 0 && (len(b) <= gatherAlways || len(b) <= gather && !engine.Gathers(s.conn, len(b))):
 		s.w.out = append(out, b...)
 	default:
 		s.flush()

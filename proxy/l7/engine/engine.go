@@ -99,6 +99,18 @@ type Socket interface {
 	Duplicate() (fd int, err error)
 }
 
+// Gatherer is an optional interface of a Conn that collects the data of several calls of Send for one system call.
+type Gatherer interface {
+	// Gathers reports whether Send collects a piece of this size.
+	Gathers(size int) bool
+}
+
+// Gathers reports whether c collects a piece of this size. If so, a caller gains nothing by joining smaller pieces itself.
+func Gathers(c Conn, size int) bool {
+	g, ok := c.(Gatherer)
+	return ok && g.Gathers(size)
+}
+
 // Splicer is an optional interface of a Conn. It makes the system move received
 // data directly to another Conn, without copying it through the program. This is
 // useful for large transfers, but not for small messages.

@@ -57,6 +57,9 @@ func (c *Conn) Send(b []byte) {
 		c.unsent = append(c.unsent, b...)
 		return
 	}
+	if len(b) > smallPiece && len(c.unsent) > 0 && recordsFor(len(c.unsent)+len(b)) > recordsFor(len(b)) {
+		c.flush() // Filling this record would cost a copy, and save no record.
+	}
 	if len(c.unsent) > 0 {
 		// Fill the record that was begun.
 		n := min(len(b), maxRecord-len(c.unsent))
@@ -80,6 +83,12 @@ func (c *Conn) Send(b []byte) {
 	}
 }
 
+// recordsFor returns how many records these many bytes need.
+func recordsFor(size int) int { return (size + maxRecord - 1) / maxRecord }
+
+// Gathers implements [engine.Gatherer].
+func (c *Conn) Gathers(size int) bool { return engine.Gathers(c.raw, size) }
+
 // flush sends the collected data.
 func (c *Conn) flush() {
 	c.gathering = false
@@ -98,14 +107,14 @@ func (c *Conn) flush() {
 // on the raw connection.
 const maxBatch = 4 * maxRecord
 
-// write encrypts b and sends it. Several records are sent with one call, since
-// each call may cause a system call.
+// write encrypts b and sends it. Several records are sent with one call, unless
+// the raw connection gathers them. Otherwise, each would cause a system call.
 func (c *Conn) write(b []byte) {
 	l := c.loop
 	for len(b) > 0 {
 		piece := b[:min(len(b), maxBatch)]
 		b = b[len(piece):]
-		c.sending, c.batch = true, len(piece) > maxRecord
+		c.sending, c.batch = true, len(piece) > maxRecord && !c.Gathers(len(piece))
 		_, err := c.tls.Write(piece)
 		if c.batch {
 			c.raw.Send(l.sealed)

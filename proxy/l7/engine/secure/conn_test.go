@@ -51,6 +51,8 @@ func TestSmallPiecesShareARecord(t *testing.T) {
 		{"many", []int{1, 1, 1, 1, 1, 1, 1, 1}, 1},
 		{"one large", []int{maxRecord}, 1},
 		{"a head before a full record", []int{200, maxRecord}, 2},
+		{"a head before a large body", []int{200, 10000}, 1},
+		{"a head before a little more than a record", []int{200, maxRecord + 100}, 2},
 		{"small ones above a record", []int{4000, 4000, 4000, 4000, 4000}, 2},
 		{"large, then small", []int{10000, 10, 10}, 2},
 	}

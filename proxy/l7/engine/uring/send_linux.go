@@ -25,10 +25,16 @@ type send struct {
 	conn *conn // nil: revoked before its submission
 }
 
-// gatherMost is the maximum number of bytes that a connection sends through the
-// ring in a round. For more data, a separate system call costs less than
-// copying.
-const gatherMost = 24 << 10
+const (
+	// gatherPiece is the largest piece that is sent through the ring. For a larger one, a separate system call
+	// costs less than copying. It is below the size of a receive buffer, since a gathered send prevents splicing.
+	gatherPiece = 24 << 10
+	// gatherMost limits a connection's pieces of one round together. With HTTP/2, they belong to several responses.
+	gatherMost = 96 << 10
+)
+
+// Gathers implements [engine.Gatherer].
+func (c *conn) Gathers(size int) bool { return size <= gatherPiece }
 
 // sendState is the state of a connection's send.
 type sendState uint8
@@ -43,12 +49,12 @@ const (
 // false if this would be too much data.
 func (c *conn) gather(b []byte) bool {
 	l := c.loop
+	if !c.Gathers(len(b)) {
+		return false
+	}
 	if c.sending == sendGathered {
 		s := &l.sends.all[c.send]
 		return s.len+len(b) <= gatherMost && l.arena.extend(&s.piece, b)
-	}
-	if len(b) > gatherMost {
-		return false
 	}
 	p, ok := l.arena.add(b)
 	if !ok {
