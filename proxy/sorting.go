@@ -208,12 +208,8 @@ func (s *sorting) Closed(err error) {
 	}
 }
 
-// Spliced implements [engine.SpliceHandler]. It is called only if the next handler implements that interface too, since no other
-// one begins to splice.
-func (s *sorting) Spliced(n int) (more bool) {
-	h, ok := s.next.(engine.SpliceHandler)
-	return ok && h.Spliced(n)
-}
+// Spliced implements [engine.SpliceHandler].
+func (s *sorting) Spliced(n int) (more bool) { return engine.PassSpliced(s.next, n) }
 
 // speech is what a client speaks, as an index of [site.Site.Others].
 type speech int

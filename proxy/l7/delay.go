@@ -103,6 +103,9 @@ func (d *delay) Data(b []byte) {
 	d.in = append(d.in, b...)
 }
 
+// Spliced implements [engine.SpliceHandler].
+func (d *delay) Spliced(n int) (more bool) { return engine.PassSpliced(d.next, n) }
+
 // Drained implements [engine.Handler].
 func (d *delay) Drained() {
 	if d.next != nil {

@@ -49,6 +49,17 @@ func (c *introduced) Peer() netip.AddrPort { return c.source }
 // Local returns the address that the original client connected to.
 func (c *introduced) Local() netip.AddrPort { return c.destination }
 
+// Gathers implements [engine.Gatherer].
+func (c *introduced) Gathers(size int) bool { return engine.Gathers(c.Conn, size) }
+
+// unwrapped returns a client's connection as the engine knows it. Only that one can be used for splice(2) and sendfile(2).
+func unwrapped(c engine.Conn) engine.Conn {
+	if i, ok := c.(*introduced); ok {
+		return i.Conn
+	}
+	return c
+}
+
 // Opened implements [engine.Handler]; it is not called.
 func (i *introduction) Opened() {}
 
@@ -89,6 +100,9 @@ func (i *introduction) Data(b []byte) {
 		i.next.Data(b[n:])
 	}
 }
+
+// Spliced implements [engine.SpliceHandler].
+func (i *introduction) Spliced(n int) (more bool) { return engine.PassSpliced(i.next, n) }
 
 // Drained implements [engine.Handler].
 func (i *introduction) Drained() {

@@ -97,7 +97,7 @@ func (s *session) direct() engine.Conn {
 	if s.framing != asIs || s.phase == tunnel {
 		return nil
 	}
-	return s.conn
+	return unwrapped(s.conn)
 }
 
 // switched implements downstream.

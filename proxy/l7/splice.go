@@ -45,7 +45,7 @@ func (s *session) splice() {
 	if s.gone || s.phase != awaitBody || len(s.in) > 0 || s.body.Left() < spliceFrom {
 		return
 	}
-	if c, ok := s.conn.(engine.Splicer); ok {
+	if c, ok := unwrapped(s.conn).(engine.Splicer); ok {
 		if to := s.x.upload.direct(); to != nil && c.SpliceTo(to, s.body.Left()-spliceRest) {
 			s.x.upload.spliced, s.x.request.forgot = true, true
 		}
@@ -63,7 +63,9 @@ func (s *session) Spliced(n int) (more bool) {
 
 // lostSpliced reports whether a part of the request's body was lost, because the server's connection has failed. The
 // session then cannot tell where the next request begins.
-func (s *session) lostSpliced() bool { return s.x.upload.spliced && s.conn.(engine.Splicer).Lost() }
+func (s *session) lostSpliced() bool {
+	return s.x.upload.spliced && unwrapped(s.conn).(engine.Splicer).Lost()
+}
 
 // direct returns the server's connection if the rest of the body can be written to it unchanged now, and nil otherwise.
 func (u *upload) direct() engine.Conn {

@@ -10,9 +10,11 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"net/netip"
 	"testing"
 	"time"
 
+	"github.com/pharos-lb/pharos/proxy/l7/engine"
 	"github.com/pharos-lb/pharos/proxy/l7/engine/choice"
 	"github.com/pharos-lb/pharos/proxy/l7/engine/socket"
 	"github.com/pharos-lb/pharos/proxy/policy/health"
@@ -28,12 +30,15 @@ type socketRig struct {
 }
 
 // newSocketRig starts a proxy for two servers that call serve, and connects the client.
-func newSocketRig(t *testing.T, kind choice.Kind, serve func(*net.TCPConn)) (*socketRig, net.Conn) {
+func newSocketRig(t *testing.T, kind choice.Kind, serve func(*net.TCPConn), changes ...func(*site.Site)) (*socketRig, net.Conn) {
 	servers := []pool.ServerSpec{{Name: "a", Address: proxytest.TCP(t, serve), Weight: 1}, {Name: "b", Address: proxytest.TCP(t, serve), Weight: 1}}
 	r := newRig() // Only its pool and its listener are used.
 	r.pool.Update(filled(pool.Spec{Servers: servers, Health: health.Config{MaxFails: 1, FailTimeout: time.Hour}}))
 	r.terms(func(t *pool.Terms) { t.Connect = time.Minute })
 	r.serve(func(s *site.Site) { s.HTTP.Header = time.Minute })
+	for _, change := range changes {
+		r.serve(change)
+	}
 	s, err := New(r.w.log, DefaultTimeouts(), 1, WithEngine(kind))
 	if err != nil {
 		t.Fatal(err)
@@ -77,6 +82,26 @@ func (r *socketRig) uploadUntilSpliced(t *testing.T, c net.Conn) {
 	proxytest.Eventually(t, "the body is spliced", func() bool {
 		_, _ = c.Write(make([]byte, 256<<10))
 		return r.ask(func(x *exchange) bool { return x.upload.spliced })
+	})
+}
+
+func TestBodiesAreSplicedBehindAPROXYHeader(t *testing.T) {
+	proxytest.EachEngine(t, func(t *testing.T, kind choice.Kind) {
+		r, c := newSocketRig(t, kind, func(c *net.TCPConn) { _, _ = io.Copy(io.Discard, c) }, func(s *site.Site) {
+			s.AcceptProxy = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
+		})
+		_, _ = io.WriteString(c, toldLine)
+		r.uploadUntilSpliced(t, c)
+		var before int64
+		r.ask(func(x *exchange) bool { before = x.request.bytes; return true })
+		const more = 4 << 20
+		_, _ = c.Write(make([]byte, more))
+		proxytest.Eventually(t, "the spliced bytes are counted", func() bool {
+			return r.ask(func(x *exchange) bool { return x.request.bytes >= before+more })
+		})
+		if !r.ask(func(x *exchange) bool { _, ok := x.down.direct().(engine.Socket); return ok && x.peer == told }) {
+			t.Error("a response cannot be written to the socket of the introduced client")
+		}
 	})
 }
 
