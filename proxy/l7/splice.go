@@ -6,11 +6,14 @@ import "github.com/pharos-lb/pharos/proxy/l7/engine"
 // a known length, no TLS on either side, and no step that reads the body.
 
 const (
-	// spliceFrom is the least number of remaining bytes for which splice(2) is used.
+	// spliceFrom is the least number of remaining bytes of a response for which splice(2) is used.
 	spliceFrom = 256 << 10
-	// spliceRest is how many bytes at the end of a body are not spliced. By reading them, the proxy
-	// notices if the sender sends more than it has announced.
+	// spliceRest is how many bytes at the end of a response are not spliced. By reading them, the proxy
+	// notices if the server sends more than it has announced.
 	spliceRest = 16 << 10
+	// spliceUploadFrom is like spliceFrom, for a request. It can be lower, since a request is spliced to its end.
+	// What follows is the client's next request.
+	spliceUploadFrom = 32 << 10
 	// splicePiece is the size below which a piece of an upload costs less to copy. Most clients are slower than
 	// the proxy, so their pieces are small.
 	splicePiece = 16 << 10
@@ -42,11 +45,11 @@ func (u *serverConn) Spliced(n int) (more bool) {
 
 // splice begins to splice the request's body, if that is possible.
 func (s *session) splice() {
-	if s.gone || s.phase != awaitBody || len(s.in) > 0 || s.body.Left() < spliceFrom {
+	if s.gone || s.phase != awaitBody || len(s.in) > 0 || s.body.Left() < spliceUploadFrom {
 		return
 	}
 	if c, ok := unwrapped(s.conn).(engine.Splicer); ok {
-		if to := s.x.upload.direct(); to != nil && c.SpliceTo(to, s.body.Left()-spliceRest) {
+		if to := s.x.upload.direct(); to != nil && c.SpliceTo(to, s.body.Left()) {
 			s.x.upload.spliced, s.x.request.forgot = true, true
 		}
 	}
@@ -58,6 +61,11 @@ func (s *session) Spliced(n int) (more bool) {
 	s.x.watchdog.touch()
 	s.body.Skip(n)
 	s.x.request.bytes += int64(n)
+	if s.body.Done() {
+		s.phase = awaitResponse
+		s.x.upload.write(nil, true, nil)
+		return false
+	}
 	return n >= splicePiece
 }
 

@@ -121,7 +121,7 @@ func TestLongUploadsArriveUnchanged(t *testing.T) {
 		var requests bytes.Buffer
 		var sums []string
 		random := rand.NewChaCha8([32]byte{})
-		for _, size := range []int{3<<20 + 1, 10, spliceFrom + 64<<10, 8 << 20, 0, 1 << 20} {
+		for _, size := range []int{3<<20 + 1, 10, 64 << 10, 100 << 10, 8 << 20, 0, 1 << 20} {
 			body := make([]byte, size)
 			_, _ = random.Read(body)
 			fmt.Fprintf(&requests, "%sContent-Length: %d\r\n\r\n%s", postHead, size, body)

@@ -53,7 +53,7 @@ func TestWhichUploadsAreSpliced(t *testing.T) {
 		want          bool
 	}{
 		"a long body":               {newRig(), 1 << 20, splicePiece, true},
-		"a short body":              {newRig(), spliceFrom, splicePiece, false},
+		"a short body":              {newRig(), splicePiece + spliceUploadFrom - 1, splicePiece, false},
 		"a slow client":             {newRig(), 1 << 20, splicePiece - 1, false},
 		"a step reads the body":     {withStep(step.Result{Reader: ignoring{}}), 1 << 20, splicePiece, false},
 		"a step changes the body":   {withStep(step.Result{Body: &upper{}}), 1 << 20, splicePiece, false},
@@ -67,24 +67,34 @@ func TestWhichUploadsAreSpliced(t *testing.T) {
 	}
 }
 
-// If spliced bytes were lost, the proxy has taken the beginning of the next request for the end of the body.
-func TestAConnectionEndsIfSplicedBytesWereLost(t *testing.T) {
+func TestTheEndOfASplicedUpload(t *testing.T) {
 	const length = 1 << 20
-	for _, lost := range []bool{false, true} {
+	for name, row := range map[string]struct {
+		copied int // These last bytes are not spliced.
+		lost   bool
+	}{
+		"it is spliced to its end": {0, false},
+		"its end is copied":        {10, false},
+		// The proxy has then taken the beginning of the next request for the end of the body.
+		"spliced bytes were lost": {10, true},
+	} {
 		r := newRig()
 		c, s := r.beginUpload(length, splicePiece)
 		session := r.w.sessions[0]
-		session.Spliced(int(s.most))
-		s.lost = lost
-		c.Write(strings.Repeat("c", spliceRest))
-		r.loop.Run()
+		if more := session.Spliced(int(s.most) - row.copied); more != (row.copied > 0) {
+			t.Errorf("%s: splicing goes on: %v", name, more)
+		}
+		if s.lost = row.lost; row.copied > 0 {
+			c.Write(strings.Repeat("c", row.copied))
+			r.loop.Run()
+		}
 		if got := session.x.request.bytes; got != length || !session.x.request.done {
-			t.Fatalf("%d bytes are counted, want the whole body", got)
+			t.Fatalf("%s: %d bytes are counted, want the whole body", name, got)
 		}
 		r.server(t, 0).Write(reply)
 		r.loop.Run()
-		if got := c.Read(); !strings.HasSuffix(got, "ok") || c.EOF != lost {
-			t.Errorf("with lost bytes %v: the response is %q, and the connection has ended: %v", lost, got, c.EOF)
+		if got := c.Read(); !strings.HasSuffix(got, "ok") || c.EOF != row.lost || r.server(t, 0).Reset {
+			t.Errorf("%s: the response is %q. The client's connection has ended: %v, the server's: %v", name, got, c.EOF, r.server(t, 0).Reset)
 		}
 	}
 }

@@ -69,8 +69,11 @@ func (d *Body) Left() int64 {
 	return d.left
 }
 
-// Skip records that n bytes of the body have passed without a call of Next. n must be less than Left.
-func (d *Body) Skip(n int) { d.left -= int64(n) }
+// Skip records that n bytes of the body have passed without a call of Next. n must not exceed Left.
+func (d *Body) Skip(n int) {
+	d.left -= int64(n)
+	d.done = d.left == 0
+}
 
 // Next reads the next part of the body from b. data refers to b and may be
 // empty. n is the number of bytes of b that were consumed. Call Next again with
