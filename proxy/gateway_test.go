@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/pharos-lb/pharos/lab/freeport"
+	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/proxytest"
 	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/step/cache"
@@ -43,6 +44,8 @@ def application(env, start):
     start('200 OK', [('Content-Length', '3000000')] if path == '/measured' else [('Cache-Control', 'max-age=600')])
     if path == '/sum':
         return [hashlib.sha256(env['wsgi.input'].read()).hexdigest().encode()]
+    if path == '/scheme':
+        return [env['wsgi.url_scheme'].encode()]
     if path in ('/many', '/measured'):
         return [b'0123456789' * 1000] * 300
     return [env['REQUEST_URI'].encode()]
@@ -239,6 +242,16 @@ func TestACacheKeepsThePagesOfOneScriptApart(t *testing.T) {
 		if _ = res.Body.Close(); err != nil || string(body) != path || (res.Header.Get("Age") != "") != (i >= 2) {
 			t.Errorf("request %d for %s gets %q with the age %q (%v)", i, path, body, res.Header.Get("Age"), err)
 		}
+	}
+}
+
+// uWSGI also takes the scheme from the proxy's X-Forwarded-Proto, so the order of the variables matters.
+func TestUWSGIUsesTheConfiguredScheme(t *testing.T) {
+	config := application(t, step.UWSGI)
+	gateway := config.Listeners[0].Routes[0].Steps[0].(*step.Gateway)
+	gateway.Fixed.Set = []http1.Field{{Name: []byte("UWSGI_SCHEME"), Value: []byte("https")}}
+	if _, body := get(t, client(t), "http://"+listening(start(t, config))+"/scheme"); body != "https" {
+		t.Errorf("the scheme is %q", body)
 	}
 }
 

@@ -35,7 +35,7 @@ const (
 	underscored               // It is a header field such as X_Real_IP, which must not pass for X-Real-IP.
 )
 
-// Collect returns the variables for a request. They are valid until the next call. The list own comes before the
+// Collect returns the variables for a request. They are valid until the next call. The list own overrides the
 // request's head, and of two variables in it with the same name, the first counts. Names in omit are left out.
 // user is the name of the authenticated user, or empty.
 func (v *Variables) Collect(req *http1.Request, own []http1.Field, omit []string, user string) []http1.Field {
@@ -49,14 +49,15 @@ func (v *Variables) Collect(req *http1.Request, own []http1.Field, omit []string
 		v.add(v.keep(name), nil, omitted)
 	}
 	omissions := len(v.list)
-	for _, f := range own {
-		v.add(f.Name, f.Value, given)
-	}
 	for _, f := range req.Fields {
 		if mediaType == nil && http1.EqualFold(f.Name, "content-type") {
 			mediaType = f.Value
 		}
 		v.addHeader(f)
+	}
+	// These follow the header fields. uWSGI takes the scheme from UWSGI_SCHEME or HTTP_X_FORWARDED_PROTO, whichever is last.
+	for _, f := range own {
+		v.add(f.Name, f.Value, given)
 	}
 	v.add(nameLength, length, given)
 	v.add(nameType, mediaType, given)
