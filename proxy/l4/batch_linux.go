@@ -109,7 +109,7 @@ func (b *batch) datagram(i int) []byte { return b.bytes[i][:b.messages[i].n] }
 // reply sends the first n datagrams to one client, and returns how many the
 // system accepted.
 func (b *batch) reply(fd, n int, to *address, as *control) int {
-	if n == 1 && as.size() == 0 { // This call needs no header either.
+	if n == 1 && as.size() == 0 { // For one datagram, sendto costs less than sendmmsg.
 		if sendDatagramTo(fd, b.datagram(0), unsafe.Pointer(to), to.size()) != 0 {
 			return 0
 		}

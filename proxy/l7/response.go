@@ -12,7 +12,7 @@ import (
 const (
 	// gather is how many bytes of a body are copied behind the head, so that one system call sends both.
 	gather = 16 << 10
-	// Above this size, the copy is left to a connection that gathers pieces itself.
+	// A body of up to gatherAlways bytes is copied even if the connection gathers pieces itself.
 	gatherAlways = 4 << 10
 )
 

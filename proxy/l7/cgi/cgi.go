@@ -75,7 +75,7 @@ func (v *Variables) reset(most int) {
 	clear(v.places)
 }
 
-// add adds a variable, unless an earlier source has its name. Repeated header fields become one list.
+// add adds a variable, unless a source of higher rank has its name. Repeated header fields become one list.
 func (v *Variables) add(name, value []byte, from source) {
 	value = slices.Clip(value) // Appending to it must not overwrite the request.
 	place := v.place(name)
