@@ -112,8 +112,7 @@ func (r *reconciler) finishFlows(ctx context.Context) (left int) {
 	}
 }
 
-// withDataplanes adds to each listener whether the proxy or the kernel serves it, and why the
-// kernel does not if it was asked to.
+// withDataplanes adds the result of dataplane to each listener.
 func withDataplanes(out *pharosv1.NodeStatusResponse, c registry.Config, fs forward.Status) *pharosv1.NodeStatusResponse {
 	for _, l := range out.Listeners {
 		i := slices.IndexFunc(c.Listeners, func(r registry.Listener) bool { return r.Name == l.Name })
@@ -126,7 +125,7 @@ func withDataplanes(out *pharosv1.NodeStatusResponse, c registry.Config, fs forw
 }
 
 // dataplane returns whether the proxy or the kernel serves a listener now, with the mode of
-// forwarding. If the kernel was asked to serve it and does not, reason says why.
+// forwarding. If the kernel was asked to serve it and does not, or cannot reach some of its servers, reason says why.
 func dataplane(c registry.Config, l registry.Listener, accepting bool, fs forward.Status) (who, reason string) {
 	const soon = "the kernel will forward it in a moment"
 	if !l.InKernel() {
@@ -147,7 +146,9 @@ func dataplane(c registry.Config, l registry.Listener, accepting bool, fs forwar
 		switch {
 		case i >= 0 && fs.Services[i].On:
 			on++
-			continue
+			if text := fs.Services[i].Unreached; text != "" && !slices.Contains(why, text) {
+				why = append(why, text)
+			}
 		case i >= 0:
 			why = append(why, fmt.Sprintf("%s: %s", at, cmp.Or(fs.Services[i].Why, soon)))
 		case len(fs.Services) == 0:

@@ -322,3 +322,15 @@ func TestTheKernelIsProbed(t *testing.T) {
 		})
 	}
 }
+
+func TestStatusNamesServersThatTheKernelCannotReach(t *testing.T) {
+	c := kernelVIP(1, registry.DataplaneKernel).Snapshot.Config
+	const fault = "server b1 gets no traffic: no route to 10.0.0.1"
+	fs := forward.Status{On: true}
+	for _, a := range vipOf(c, c.Listeners[0].VIP).Addresses {
+		fs.Services = append(fs.Services, forward.ServiceStatus{Name: c.Listeners[0].Name, Address: netip.AddrPortFrom(a, c.Listeners[0].Port), On: true, Unreached: fault})
+	}
+	if who, why := dataplane(c, c.Listeners[0], false, fs); who != "kernel (nat)" || why != fault {
+		t.Errorf("the status has %q and %q, want the kernel and %q", who, why, fault)
+	}
+}

@@ -52,7 +52,7 @@ type listenerView struct {
 	Requests    uint64   `json:"requests"`
 	Failed      uint64   `json:"failed"`
 	// Dataplane is what forwards the traffic now. DataplaneReason says why it is not the
-	// kernel although the configuration asks for it.
+	// kernel although the configuration asks for it, or which servers the kernel cannot reach.
 	Dataplane       string `json:"dataplane,omitempty"`
 	DataplaneReason string `json:"dataplane_reason,omitempty"`
 }

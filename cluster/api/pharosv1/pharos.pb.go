@@ -4992,7 +4992,7 @@ type ListenerStatus struct {
 	Requests        uint64                 `protobuf:"varint,7,opt,name=requests,proto3" json:"requests,omitempty"`
 	Failed          uint64                 `protobuf:"varint,8,opt,name=failed,proto3" json:"failed,omitempty"`
 	Dataplane       string                 `protobuf:"bytes,9,opt,name=dataplane,proto3" json:"dataplane,omitempty"`                                     // the dataplane in use: user, "kernel (nat)" or another mode, or none
-	DataplaneReason string                 `protobuf:"bytes,10,opt,name=dataplane_reason,json=dataplaneReason,proto3" json:"dataplane_reason,omitempty"` // why it is not the kernel, where that was asked for
+	DataplaneReason string                 `protobuf:"bytes,10,opt,name=dataplane_reason,json=dataplaneReason,proto3" json:"dataplane_reason,omitempty"` // why it is not the kernel where that was asked for, or which servers the kernel cannot reach
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }

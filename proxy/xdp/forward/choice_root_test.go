@@ -1,7 +1,10 @@
 package forward
 
 import (
+	"bytes"
+	"log/slog"
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/pharos-lb/pharos/proxy/xdp/xdptest"
@@ -102,5 +105,38 @@ func TestAServiceHasAllPorts(t *testing.T) {
 		if service.Protocol == TCP && service.Address.Port() == 21 && service.Counts.Flows != 2 {
 			t.Errorf("%s has counted %d flows, want 2: their packets have to find them", service.Address, service.Counts.Flows)
 		}
+	}
+}
+
+// Health checks reach a server behind a router, so only forwarding knows why such a server gets no flows.
+func TestServersThatDoNotFitTheModeAreNamed(t *testing.T) {
+	s := newSegmentOf(t, "n1")
+	tableWith := func(far ...string) *Table {
+		table := s.table("n1", ModeDSR)
+		table.Services = table.Services[:2] // These are TCP and UDP of one address.
+		for i := range table.Services {
+			for j, name := range far {
+				address := netip.AddrPortFrom(netip.AddrFrom4([4]byte{203, 0, 113, byte(1 + j)}), 80)
+				table.Services[i].Servers = append(table.Services[i].Servers, Server{Name: name, Address: address, Weight: 1, State: Serving})
+			}
+		}
+		return table
+	}
+	var log bytes.Buffer
+	f := New(Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	stop := s.Start("n1", f.Run)
+	const fault = "server x gets no traffic: 203.0.113.1 is behind a router, which the mode dsr cannot cross: use the mode tunnel or nat"
+	for _, step := range []struct {
+		far  []string
+		want string
+	}{{[]string{"x"}, fault}, {[]string{"x"}, fault}, {[]string{"x", "y"}, fault + " (and 1 more)"}, {nil, ""}} {
+		s.apply(f, tableWith(step.far...))
+		if got := f.Status().Services[0].Unreached; got != step.want {
+			t.Errorf("with the servers %v behind a router, the status has %q, want %q", step.far, got, step.want)
+		}
+	}
+	stop()
+	if n := strings.Count(log.String(), fault); n != 2 {
+		t.Errorf("the log has the fault %d times, want once for each of its two forms:\n%s", n, &log)
 	}
 }

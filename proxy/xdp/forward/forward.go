@@ -175,8 +175,6 @@ type Reason string
 const (
 	// ReasonNone means that packets are forwarded, or that forwarding was not requested.
 	ReasonNone Reason = ""
-	// ReasonInvalid means that the table is invalid.
-	ReasonInvalid Reason = "invalid"
 	// ReasonPermission means that the process is not allowed to load programs.
 	ReasonPermission Reason = "permission"
 	// ReasonKernel means that the kernel does not accept the program.
@@ -212,12 +210,8 @@ type Counts struct {
 
 // ServerStatus is the status of a server in a service.
 type ServerStatus struct {
-	Name    string
-	Address netip.AddrPort
-	State   State
-	Reason  Reason // This says why the server gets no new flows or cannot be reached.
-	Why     string // explanation of Reason
-	Counts  Counts
+	Name   string
+	Counts Counts
 }
 
 // ServiceStatus is the status of a service.
@@ -230,12 +224,14 @@ type ServiceStatus struct {
 	LeastFlows bool
 	// On is true if the program forwards the service's packets. Otherwise, they go to the
 	// node's own sockets.
-	On      bool
-	Reason  Reason
-	Why     string
-	Servers []ServerStatus
-	Counts  Counts // sums of the servers' counts
-	Refused Refused
+	On     bool
+	Reason Reason
+	Why    string
+	// Unreached says which servers the program cannot send to, and why. Their health checks may pass all the same.
+	Unreached string
+	Servers   []ServerStatus
+	Counts    Counts // sums of the servers' counts
+	Refused   Refused
 }
 
 // Refused counts the new flows that were not assigned to a server.
@@ -252,8 +248,7 @@ type Status struct {
 	Reason     Reason
 	Why        string // explanation of Reason; both are empty if forwarding was not requested
 	Interfaces []string
-	Native     []string // interfaces whose drivers also forward packets
-	WhyNative  string   // This says why Native lacks some interfaces, although native XDP was requested.
-	MaxFlows   int
+	Native     []string        // interfaces whose drivers also forward packets
+	WhyNative  string          // This says why Native lacks some interfaces, although native XDP was requested.
 	Services   []ServiceStatus // in the order of the table
 }

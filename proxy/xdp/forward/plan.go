@@ -46,9 +46,10 @@ type plan struct {
 
 type plannedService struct {
 	Service
-	reason  Reason // This says why the service is not forwarded, or that none of its servers takes new flows.
-	why     string
-	servers []plannedServer
+	reason    Reason // This says why the service is not forwarded, or that none of its servers takes new flows.
+	why       string
+	unreached string // See ServiceStatus.
+	servers   []plannedServer
 }
 
 type plannedServer struct {
@@ -106,6 +107,7 @@ func planService(t Table, s Service, wayTo func(netip.Addr) (way, error)) planne
 			out.reason, out.why = ReasonNone, ""
 		}
 	}
+	out.unreached = unreached(out.servers)
 	v4 := s.Address.Addr().Is4()
 	switch {
 	case s.Mode == ModeNAT && len(t.Sources) == 0 && t.NoPorts != "":
@@ -116,6 +118,24 @@ func planService(t Table, s Service, wayTo func(netip.Addr) (way, error)) planne
 		out.reason, out.why = ReasonFamily, fmt.Sprintf("none of its servers has an address of %s", family(v4))
 	}
 	return out
+}
+
+// unreached names the first server that the program cannot send to, and counts the others.
+func unreached(servers []plannedServer) string {
+	first, more := "", 0
+	for _, s := range servers {
+		switch {
+		case s.reason != ReasonUnreachable:
+		case first == "":
+			first = fmt.Sprintf("server %s gets no traffic: %s", s.Name, s.why)
+		default:
+			more++
+		}
+	}
+	if more > 0 {
+		return fmt.Sprintf("%s (and %d more)", first, more)
+	}
+	return first
 }
 
 func planServer(s Service, server Server, wayTo func(netip.Addr) (way, error)) plannedServer {
@@ -133,10 +153,10 @@ func planServer(s Service, server Server, wayTo func(netip.Addr) (way, error)) p
 		return refuse(ReasonUnreachable, "%v", err)
 	}
 	if s.Mode != ModeDSR && w.local {
-		return refuse(ReasonUnreachable, "%s is an address of this node", server.Address.Addr())
+		return refuse(ReasonUnreachable, "%s is an address of this node: use the mode dsr, or dataplane: user", server.Address.Addr())
 	}
 	if s.Mode == ModeDSR && w.routed {
-		return refuse(ReasonUnreachable, "%s is behind a router: the mode needs it on a network of this node", server.Address.Addr())
+		return refuse(ReasonUnreachable, "%s is behind a router, which the mode dsr cannot cross: use the mode tunnel or nat", server.Address.Addr())
 	}
 	out.way = w
 	switch {

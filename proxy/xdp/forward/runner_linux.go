@@ -72,7 +72,25 @@ func (r *runner) adopt(t *Table) {
 	}
 	r.told = next.reason
 	next.table = t
+	r.warnOfUnreached(r.latest().plan, next.plan)
 	r.publish(next)
+}
+
+// warnOfUnreached logs the servers that the program cannot send to, unless the plan before had the same fault.
+func (r *runner) warnOfUnreached(before, next plan) {
+	type fault struct{ service, text string }
+	known := map[fault]bool{}
+	for _, s := range before.services {
+		if s.unreached != "" {
+			known[fault{s.Name, s.unreached}] = true
+		}
+	}
+	for _, s := range next.services {
+		if f := (fault{s.Name, s.unreached}); s.unreached != "" && !known[f] {
+			known[f] = true
+			r.logger.Warn("the kernel cannot forward to some servers", "listener", s.Name, "reason", s.unreached)
+		}
+	}
 }
 
 // carryOut makes the kernel use a table. It keeps the parts that are already there.

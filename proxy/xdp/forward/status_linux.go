@@ -89,7 +89,7 @@ func (f *Forwarding) status(counters bool) Status {
 		}
 		return out
 	}
-	out := Status{On: true, Interfaces: s.on, Native: s.native.on, MaxFlows: int(s.program.cells)}
+	out := Status{On: true, Interfaces: s.on, Native: s.native.on}
 	if s.reason != nil {
 		out.Reason, out.Why = ReasonInterface, s.reason.Error()
 	}
@@ -107,9 +107,9 @@ func (f *Forwarding) status(counters bool) Status {
 }
 
 func (s state) service(p plannedService, counters bool) (ServiceStatus, error) {
-	out := ServiceStatus{Name: p.Name, Address: p.Address, Protocol: p.Protocol, Mode: p.Mode, LeastFlows: p.LeastFlows, On: p.on(), Reason: p.reason, Why: p.why}
+	out := ServiceStatus{Name: p.Name, Address: p.Address, Protocol: p.Protocol, Mode: p.Mode, LeastFlows: p.LeastFlows, On: p.on(), Reason: p.reason, Why: p.why, Unreached: p.unreached}
 	for _, server := range p.servers {
-		status := ServerStatus{Name: server.Name, Address: server.Address, State: server.State, Reason: server.reason, Why: server.why}
+		status := ServerStatus{Name: server.Name}
 		if at, ok := s.places[serverKey{p.key(), p.Mode, server.Address}]; ok && counters {
 			var err error
 			if status.Counts, err = s.program.counts(at); err != nil {
