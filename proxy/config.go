@@ -330,6 +330,7 @@ type ListenerStatus struct {
 	Cached      uint64 // the part of Requests that a cache answered
 	Paced       uint64 // HTTP requests that had to wait for their turn, since start
 	Delayed     uint64 // connections that had to wait for an accept rate, since start
+	Overflow    uint64 // requests and connections that a client limit admitted because its table was full, since start
 	Handshakes  uint64 // TLS handshakes that did not succeed, since start
 	Refused     uint64 // connections and flows of clients that Listener.Sources refuses, since start
 	// Unintroduced is the number, since start, of connections from sources in

@@ -33,8 +33,11 @@ func (p *Proxy) Talk() *crowd.Talk { return p.talk }
 func (p *Proxy) converse() {
 	parties := make(map[uint32]crowd.Party)
 	clear(p.zones)
-	for name, l := range p.state.listeners {
-		eachLimiter(l, func(l *shed.ClientLimiter, route string, i int) {
+	for k := range p.state.config.Listeners { // With a fixed order, a zone always counts its overflow at the same listener.
+		name := p.state.config.Listeners[k].Name
+		owner := p.state.listeners[name]
+		eachLimiter(owner, func(l *shed.ClientLimiter, route string, i int) {
+			l.CountOverflow(&owner.Overflow)
 			l.Join(p.crowd, p.talk.Bell())
 			if l.Zone() != "" {
 				p.zones[l.Zone()] = l

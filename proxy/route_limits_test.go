@@ -53,6 +53,28 @@ func TestARoutesLimitOutlivesAChange(t *testing.T) {
 	}
 }
 
+// A full limit admits further clients. Operators must see that, also after a change has replaced the limit.
+func TestAFullLimitCountsWhatItAdmits(t *testing.T) {
+	config := oneListener(HTTP, Server{Name: "a", Address: webServer(t, named("a")), Weight: 1})
+	p := start(t, config)
+	const clients, room = 20, 8 // The smallest table has room for eight clients.
+	for round, parameter := range []string{"a", "b"} {
+		limit := shed.ClientConfig{Key: shed.ByQuery, Name: parameter, Rate: 0.001, Burst: 1, Table: 1}
+		config.Listeners[0].Routes = []Route{{Name: "r", Targets: []Target{{Pool: config.Pools[0].Name}}, Limits: []shed.ClientConfig{limit}}}
+		if err := p.Apply(t.Context(), filled(config)); err != nil {
+			t.Fatal(err)
+		}
+		for i := range clients {
+			if status, _ := get(t, &http.Client{Timeout: patience}, "http://"+listening(p)+"/?"+parameter+"="+strconv.Itoa(i)); status != http.StatusOK {
+				t.Fatalf("client %d got %d", i, status)
+			}
+		}
+		if got, want := p.Status().Listeners[0].Overflow, uint64((round+1)*(clients-room)); got != want {
+			t.Errorf("the overflow is %d after round %d, want %d", got, round+1, want)
+		}
+	}
+}
+
 // tell passes the news of one proxy to another.
 func tell(t *testing.T, from, to *Proxy) {
 	t.Helper()

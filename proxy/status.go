@@ -43,6 +43,7 @@ func (p *Proxy) status(servers bool) Status {
 			Cached:      r.Cached.Load(),
 			Paced:       r.Paced.Load(),
 			Delayed:     r.Delayed.Load(),
+			Overflow:    r.Overflow.Load(),
 			Handshakes:  r.Handshakes.Load(),
 
 			Refused:      r.Refused.Load(),

@@ -71,7 +71,7 @@ func sample() Snapshot {
 			Connections: 5, InFlight: 3, Warnings: []string{"a certificate ends"},
 			Certificates: []proxy.CertificateStatus{{Name: "shop", NotAfter: time.Unix(1_900_000_000, 0)}},
 			Datagrams:    proxy.DatagramStatus{Forwarded: 60, Dropped: 2, Evicted: 1},
-			Listeners:    []proxy.ListenerStatus{{Name: "http", Accepting: true, Connections: 5, Accepted: 50, Requests: 49, Failed: 4, Cached: 7, Paced: 3, Delayed: 9, Handshakes: 1, Refused: 6, Unintroduced: 8}},
+			Listeners:    []proxy.ListenerStatus{{Name: "http", Accepting: true, Connections: 5, Accepted: 50, Requests: 49, Failed: 4, Cached: 7, Paced: 3, Delayed: 9, Overflow: 2, Handshakes: 1, Refused: 6, Unintroduced: 8}},
 			Pools: []proxy.PoolStatus{{Name: "app", Healthy: 0, Tier: balance.FailOpen, Sessions: proxy.SessionsStatus{Begun: 9, Moved: 3, Unusable: 2}, Servers: []proxy.ServerStatus{{
 				Name: "a", State: "UNHEALTHY", EffectiveWeight: 1.5, InFlight: 3, Connections: 45, Failures: 6, Responses: [meter.Classes]uint64{2, 0, 40, 0, 0, 3}, EjectedUntil: time.Now().Add(time.Hour),
 				Traffic: served(10*time.Millisecond, 11*time.Millisecond, time.Second, time.Hour),

@@ -44,6 +44,8 @@ type Listener struct {
 	Paced atomic.Uint64
 	// Delayed counts connections that had to wait for an accept rate.
 	Delayed atomic.Uint64
+	// Overflow counts the requests and connections that a client limit admitted because its table of clients was full.
+	Overflow atomic.Uint64
 	// Resumed counts TLS handshakes that resumed an earlier session, and Full the others
 	// that succeeded.
 	Resumed, Full atomic.Uint64

@@ -35,10 +35,9 @@ func (l *ClientLimiter) banned(key uint64, now time.Duration) time.Duration {
 	return 0
 }
 
-// exceeded counts a refusal by the rate, and bans the client if the limit says so. wait is the time until the
+// exceeded is called for a refusal by the rate. It bans the client if the limit says so. wait is the time until the
 // client has a token. It returns the time until the client is served again.
 func (l *ClientLimiter) exceeded(key uint64, now, wait time.Duration) time.Duration {
-	l.limited.Add(1)
 	b := l.bans.Load()
 	if b == nil {
 		return wait

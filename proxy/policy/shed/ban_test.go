@@ -41,9 +41,6 @@ func TestAClientThatExceedsTheRateIsBanned(t *testing.T) {
 			t.Errorf("%s: %d are served, and the last is to wait %s; want %d and %s", step.name, n, wait, step.want, step.wait)
 		}
 	}
-	if got := l.Stats().Limited; got != 102 {
-		t.Errorf("%d refusals were counted, want 102", got)
-	}
 }
 
 func TestAClientThatFailsTooOftenIsBanned(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 // Retune allocate.
 //
 // A full table never causes a refusal: a client without an entry is admitted and
-// not counted (see [ClientStats]). Entries in use are never evicted. Otherwise, a
+// not counted (see [ClientLimiter.CountOverflow]). Entries in use are never evicted. Otherwise, a
 // client could get a fresh bucket by filling the table with other entries.
 //
 // Clients choose the values of fields and cookies themselves. With [ByHeader] and
@@ -41,16 +41,7 @@ type ClientLimiter struct {
 
 	exempt atomic.Pointer[[]netip.Prefix] // nil: no client is exempt
 
-	limited, uncounted            atomic.Uint64
-	refused, uncountedConnections atomic.Uint64
-}
-
-// ClientStats has counts since the start.
-type ClientStats struct {
-	Limited              uint64 // requests refused because of the rate
-	Uncounted            uint64 // requests admitted without counting because the table was full
-	RefusedConnections   uint64
-	UncountedConnections uint64 // connections admitted without counting because the table was full
+	overflow atomic.Pointer[atomic.Uint64] // See CountOverflow.
 }
 
 // NewClientLimiter returns a limiter without clients, whose limits are those of this node
@@ -108,7 +99,6 @@ func (l *ClientLimiter) Allow(key uint64, now time.Duration) (ok bool, wait time
 		return true, 0
 	}
 	if left := l.banned(key, now); left > 0 {
-		l.limited.Add(1)
 		return false, max(left, r.wait(key, now))
 	}
 	o, wait, news := r.take(key, now)
@@ -117,7 +107,7 @@ func (l *ClientLimiter) Allow(key uint64, now time.Duration) (ok bool, wait time
 	case exceeds:
 		return false, l.exceeded(key, now, wait)
 	case noEntry:
-		l.uncounted.Add(1)
+		l.overflowed()
 	}
 	return true, 0
 }
@@ -131,7 +121,6 @@ func (l *ClientLimiter) Peek(key uint64, now time.Duration) (ok bool, wait time.
 	}
 	wait = r.wait(key, now)
 	if left := l.banned(key, now); left > 0 {
-		l.limited.Add(1)
 		return false, max(left, wait)
 	}
 	if wait > 0 {
@@ -150,7 +139,7 @@ func (l *ClientLimiter) Spend(key uint64, now time.Duration) {
 	o, _, news := r.takeUpTo(key, now, true)
 	l.note(key, news)
 	if o == noEntry {
-		l.uncounted.Add(1)
+		l.overflowed()
 	}
 }
 
@@ -182,10 +171,9 @@ func (l *ClientLimiter) AcquireKey(key uint64) (ClientSlot, bool) {
 	}
 	switch o {
 	case exceeds:
-		l.refused.Add(1)
 		return ClientSlot{}, false
 	case noEntry:
-		l.uncountedConnections.Add(1)
+		l.overflowed()
 		return ClientSlot{}, true
 	}
 	return ClientSlot{at + 1}, true
@@ -198,12 +186,11 @@ func (l *ClientLimiter) Release(s ClientSlot) {
 	}
 }
 
-// Stats returns the counts.
-func (l *ClientLimiter) Stats() ClientStats {
-	return ClientStats{
-		Limited:              l.limited.Load(),
-		Uncounted:            l.uncounted.Load(),
-		RefusedConnections:   l.refused.Load(),
-		UncountedConnections: l.uncountedConnections.Load(),
+// CountOverflow makes l add one to n for each request or connection that it admits because a table is full.
+func (l *ClientLimiter) CountOverflow(n *atomic.Uint64) { l.overflow.Store(n) }
+
+func (l *ClientLimiter) overflowed() {
+	if n := l.overflow.Load(); n != nil {
+		n.Add(1)
 	}
 }

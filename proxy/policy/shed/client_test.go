@@ -2,6 +2,7 @@ package shed
 
 import (
 	"net/netip"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -98,17 +99,16 @@ func TestClientRate(t *testing.T) {
 	if ok, _ := l.Allow(key, 500*ms+2*time.Second); !ok {
 		t.Error("refused after it waited for as long as it was told")
 	}
-	if got := l.Stats().Limited; got != 1 {
-		t.Errorf("%d refusals were counted, want 1", got)
-	}
 }
 
 func TestFullTableLetsStrangersIn(t *testing.T) {
 	l := NewClientLimiter(ClientConfig{Rate: 1, Burst: 1, Connections: 1, Table: 1}, NewSeed())
 	address := netip.MustParseAddr("192.0.2.1")
 	var known []netip.Addr
+	var overflow atomic.Uint64
+	l.CountOverflow(&overflow)
 	for range 100 {
-		before := l.Stats()
+		before := overflow.Load()
 		if ok, _ := l.Allow(l.AddressKey(address), 0); !ok {
 			t.Fatal("a client was refused for what others did")
 		}
@@ -116,15 +116,15 @@ func TestFullTableLetsStrangersIn(t *testing.T) {
 		if !ok {
 			t.Fatal("a client's connection was refused for what others did")
 		}
-		if l.Stats() == before {
+		if overflow.Load() == before {
 			known = append(known, address)
 		} else if slot != (ClientSlot{}) {
 			t.Error("a connection is counted, and counted as not counted")
 		}
 		address = address.Next()
 	}
-	if got := l.Stats(); len(known) != setSize || got.Uncounted != 100-setSize || got.UncountedConnections != 100-setSize {
-		t.Errorf("%d clients have entries, stats %+v; want %d and the others uncounted", len(known), got, setSize)
+	if got := overflow.Load(); len(known) != setSize || got != 2*(100-setSize) {
+		t.Errorf("%d clients have entries, and the overflow is %d; want %d, and a request and a connection of each other client", len(known), got, setSize)
 	}
 	for _, a := range known {
 		if ok, _ := l.Allow(l.AddressKey(a), 0); ok {

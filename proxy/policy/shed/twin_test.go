@@ -32,8 +32,8 @@ func TestATwinAnswersLikeItsLimiter(t *testing.T) {
 			t.Errorf("connection %d at the twin: %v, want %v", i+1, ok, want)
 		}
 	}
-	if after := l.Use(key, now); after != before || l.Stats() != (ClientStats{}) {
-		t.Errorf("asking the twin changed the limiter: %+v, %+v", after, l.Stats())
+	if after := l.Use(key, now); after != before {
+		t.Errorf("asking the twin changed the limiter: %+v", after)
 	}
 	l.Release(slot)
 }
