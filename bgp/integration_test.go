@@ -97,9 +97,7 @@ func TestFRRSeesRoutesWithTheirAttributes(t *testing.T) {
 	if len(r.paths("ipv4", vip4)) != 1 {
 		t.Error("the IPv4 prefix went with the IPv6 one")
 	}
-	if err := s.WithdrawAll(t.Context()); err != nil {
-		t.Fatalf("WithdrawAll: %v", err)
-	}
+	reconcile(t, s, state(neighbor(1, 65000, 65010)))
 	eventually(t, "all prefixes gone from FRR", func() bool { return len(r.paths("ipv4", vip4)) == 0 })
 	reconcile(t, s, state(neighbor(1, 65000, 65010, v4)))
 	eventually(t, "the prefix back in FRR", func() bool { return len(r.paths("ipv4", vip4)) == 1 })

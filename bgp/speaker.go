@@ -19,7 +19,7 @@ import (
 type Config struct {
 	// Logger logs session events; nil means no logging.
 	Logger *slog.Logger
-	// ConfirmTimeout limits how long Reconcile, WithdrawAll and the end of Run
+	// ConfirmTimeout limits how long Reconcile and the end of Run
 	// wait for routers to acknowledge an UPDATE. 0 means 1s.
 	ConfirmTimeout time.Duration
 }
@@ -152,25 +152,6 @@ func (s *Speaker) Reconcile(ctx context.Context, state State) error {
 	case running:
 	}
 	return s.reconcile(ctx, state)
-}
-
-// WithdrawAll withdraws all routes from all neighbors and keeps the sessions. It
-// returns the same errors as Reconcile. The next Reconcile announces routes
-// again.
-func (s *Speaker) WithdrawAll(ctx context.Context) error {
-	s.applying.Lock()
-	defer s.applying.Unlock()
-	switch s.phase {
-	case fresh:
-		for i := range s.pending.Neighbors {
-			s.pending.Neighbors[i].Routes = nil
-		}
-		return nil
-	case stopped:
-		return nil // Run has withdrawn everything
-	case running:
-	}
-	return s.withdrawAll(ctx, s.list())
 }
 
 // Status returns the status of each neighbor, in the order of the State.

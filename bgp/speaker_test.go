@@ -172,11 +172,9 @@ func TestReconcileReturnsWhenTheRouterHasIt(t *testing.T) {
 	if got := s.Status()[0].Announced; !slices.Equal(got, []netip.Prefix{v6.Prefix}) {
 		t.Errorf("announced on return of Reconcile: %v", got)
 	}
-	if err := s.WithdrawAll(t.Context()); err != nil {
-		t.Fatalf("WithdrawAll: %v", err)
-	}
+	reconcile(t, s, state(r.neighbor("one")))
 	if got := s.Status()[0].Announced; len(got) != 0 {
-		t.Errorf("announced on return of WithdrawAll: %v", got)
+		t.Errorf("announced after the withdrawal: %v", got)
 	}
 	_ = p.conn.SetReadDeadline(time.Now().Add(20 * time.Second))
 	p.awaitPrefixes([]string{vip4}, nil)

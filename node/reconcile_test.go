@@ -346,7 +346,7 @@ func TestAConfigurationThatCannotBeAppliedLeavesTheOldOneAndIsTriedAgain(t *test
 		p.applyErr = nil
 		p.mu.Unlock()
 		time.Sleep(retryInterval + stepInterval)
-		if v := r.View(); v.Version != 2 || v.FailedVersion != 0 || !v.Gates["b"].Open {
+		if v := r.View(); v.Version != 2 || v.FailedRevision != 0 || !v.Gates["b"].Open {
 			t.Errorf("after the port was freed: %+v", v)
 		}
 	})

@@ -19,7 +19,6 @@ type View struct {
 	Revision       uint64 // This is the revision of the running state. It is 0 if none runs.
 	Applied        bool   // a configuration runs
 	FailedRevision uint64 // the revision that could not be applied; 0: none
-	FailedVersion  uint64 // the version of the configuration in that revision
 	Failure        error  // This says why FailedRevision could not be applied.
 	Config         registry.Config
 	Desired        fsm.Desired     // the state of the cluster that the configuration is from
@@ -83,7 +82,7 @@ func (r *reconciler) publish() {
 		v.Trial = r.running.Trial.ID
 	}
 	if r.failed != nil {
-		v.FailedRevision, v.FailedVersion = r.failed.Revision, r.failed.Snapshot.Version
+		v.FailedRevision = r.failed.Revision
 	}
 	if unsaved := r.unsaved.Load(); unsaved != nil {
 		v.Warnings = append(v.Warnings, fmt.Sprintf("configuration %d could not be saved to disk, so a restart would load an older one: %s", v.Version, *unsaved))

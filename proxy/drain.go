@@ -37,7 +37,6 @@ func (p *Proxy) takeRunning() bool {
 
 // BeginDrain asks clients to close their connections, but still serves all requests.
 // It does nothing if a drain has already begun or if the proxy is not running.
-// CancelDrain reverts it.
 func (p *Proxy) BeginDrain() {
 	if !p.takeRunning() {
 		return
@@ -60,26 +59,6 @@ func (p *Proxy) beginDrain() {
 	p.log.Info("drain began", "in_flight", p.state.drain.inFlight)
 	p.mu.Unlock()
 	p.http.CloseIdle(askedLately)
-	p.changed()
-}
-
-// CancelDrain reverts BeginDrain, so that clients may keep their connections. After
-// FinishDrain it does nothing; call Apply to serve again.
-func (p *Proxy) CancelDrain() {
-	if !p.takeRunning() {
-		return
-	}
-	defer func() { <-p.turn }()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !p.state.drain.begun || p.state.drain.finished {
-		return
-	}
-	p.state.drain = drainState{}
-	for _, l := range p.state.listeners {
-		l.SetClosing(false)
-	}
-	p.log.Info("drain cancelled")
 	p.changed()
 }
 
@@ -107,10 +86,6 @@ func (p *Proxy) FinishDrain(ctx context.Context) DrainReport {
 	p.changed()
 	return report
 }
-
-// Drain does the work of BeginDrain and FinishDrain in one call. Use it when the
-// router no longer sends traffic to this node.
-func (p *Proxy) Drain(ctx context.Context) DrainReport { return p.FinishDrain(ctx) }
 
 // finishConnections waits until all requests and connections in flight have finished.
 // When ctx ends, it closes the remaining ones. It returns their number, and how many

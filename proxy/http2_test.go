@@ -165,7 +165,7 @@ func TestHTTP2Drain(t *testing.T) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
-		report <- p.Drain(ctx)
+		report <- p.FinishDrain(ctx)
 	}()
 	proxytest.Eventually(t, "the drain has begun", func() bool { return !p.Status().Listeners[0].Accepting })
 	close(release)

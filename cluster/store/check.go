@@ -122,7 +122,6 @@ func (c *checked) readLog(dir string, marked bool) error {
 
 type damagedSnapshot struct {
 	path, reason string
-	index        uint64
 }
 
 // readSnapshots reads all snapshots. It keeps the state of the newest sound one, and returns the damaged ones.
@@ -163,7 +162,7 @@ func (c *checked) readSnapshots(dir string, cfg Config) ([]damagedSnapshot, erro
 				c.snapshot, c.newer = meta.Index, err
 			}
 		case err != nil:
-			damaged = append(damaged, damagedSnapshot{path: path, reason: err.Error(), index: index})
+			damaged = append(damaged, damagedSnapshot{path: path, reason: err.Error()})
 			c.lost = max(c.lost, index)
 		case meta.Index >= c.snapshot:
 			c.snapshot, c.state, c.newer = meta.Index, state, nil

@@ -103,9 +103,6 @@ func (l *Lab) write() error {
 	return os.WriteFile(filepath.Join(l.Dir(), "state.json"), append(data, '\n'), 0o600)
 }
 
-// Driver returns the driver that has created the lab.
-func (l *Lab) Driver() Driver { return l.state.Driver }
-
 // Dir returns the lab's folder on this machine, with its topology and the nodes' data. It is
 // removed with the lab.
 func (l *Lab) Dir() string { return labDir(l.Name()) }

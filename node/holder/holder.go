@@ -34,7 +34,6 @@ type Leases interface {
 type Link interface {
 	Watch([]netip.Addr) error
 	Run(context.Context) error
-	Close() error
 	Announce(netip.Addr) error
 	Probe(context.Context, netip.Addr) (answered bool, err error)
 }

@@ -116,7 +116,6 @@ type fakeLink struct {
 }
 
 func (l *fakeLink) Watch([]netip.Addr) error { return nil }
-func (l *fakeLink) Close() error             { return nil }
 func (l *fakeLink) Run(ctx context.Context) error {
 	<-ctx.Done()
 	l.w.mu.Lock()

@@ -28,7 +28,6 @@ const openingTimeout = 10 * time.Second
 // Forwarder serves the connections of TCP listeners. Make one with [New].
 type Forwarder struct {
 	log        *slog.Logger
-	access     *accesslog.Log        // nil: none
 	handshakes *secure.Handshakes    // with clients and servers
 	crews      map[engine.Loop]*crew // one for each loop; read-only
 
@@ -54,7 +53,7 @@ type crew struct {
 // loops end.
 func New(log *slog.Logger, access *accesslog.Log, loops []engine.Loop) *Forwarder {
 	f := &Forwarder{
-		log: log, access: access, handshakes: secure.NewHandshakes(secure.Limits{}),
+		log: log, handshakes: secure.NewHandshakes(secure.Limits{}),
 		crews: make(map[engine.Loop]*crew, len(loops)), empty: make(chan struct{}, 1),
 	}
 	for i, l := range loops {

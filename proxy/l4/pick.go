@@ -21,7 +21,7 @@ type pick struct {
 
 // choose begins the selection of a server in p for a client. first is tried before the others; nil: none is.
 func choose(p *pool.Pool, first *pool.Server, client netip.Addr, now time.Duration) pick {
-	return pick{pool: p, selection: p.SelectFrom(first, balance.AddrKey(client), now)}
+	return pick{pool: p, selection: p.Select(first, balance.AddrKey(client), now)}
 }
 
 // next takes a slot of the next available server. It returns false if there is

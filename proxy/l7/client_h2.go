@@ -166,7 +166,6 @@ type stream struct {
 
 	// The response.
 	isHead bool
-	begun  bool   // its head was sent
 	ended  bool   // all of it was given to the stream
 	held   []byte // a view of the last piece, until flush
 	rest   []byte // bytes that the client's windows do not allow yet
@@ -205,7 +204,7 @@ func (t *stream) forget() {
 	t.x.reset()
 	w := m.w
 	t.m, t.hs, t.credit, t.trailer, t.late, t.held = nil, nil, 0, nil, nil, nil
-	t.whole, t.isHead, t.begun, t.ended, t.last, t.after = false, false, false, false, false, false
+	t.whole, t.isHead, t.ended, t.last, t.after = false, false, false, false, false
 	t.rest, t.ahead = reclaim(t.rest), reclaim(t.ahead)
 	if len(w.streams) < maxSpareStreams {
 		w.streams = append(w.streams, t)
@@ -282,7 +281,6 @@ func (t *stream) interim(res *http1.Response) {
 
 // head implements downstream.
 func (t *stream) head(res *http1.Response) {
-	t.begun = true
 	t.ended = res.Body == http1.NoBody
 	t.hs.WriteHeaders(res.Status, t.x.answer.fieldsOut(res), t.ended)
 }
@@ -385,7 +383,6 @@ func (t *stream) reply(a *step.Answer) {
 	if t.isHead {
 		body = nil
 	}
-	t.begun = true
 	t.hs.WriteHeaders(a.Status, a.Fields, len(body) == 0)
 	t.ended, t.last = len(body) == 0, true
 	if len(body) > 0 {

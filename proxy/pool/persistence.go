@@ -2,7 +2,6 @@ package pool
 
 import (
 	"sync/atomic"
-	"time"
 
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/policy/sticky"
@@ -38,14 +37,6 @@ func (p *Pool) Persisted(name []byte) *Server {
 		return nil
 	}
 	return v.members[i].Server
-}
-
-// SelectFrom is like Select, for a request that is bound to a server (see
-// [Pool.Persisted]), which is returned first. The balancing algorithm is used
-// only if further servers are needed. If first is nil, SelectFrom equals
-// Select.
-func (p *Pool) SelectFrom(first *Server, key uint64, now time.Duration) Selection {
-	return Selection{view: p.view.Load(), key: key, now: now, preferred: first}
 }
 
 // Full reports whether the server is at its limit at this moment. A request of

@@ -24,7 +24,7 @@ func spec(checked bool, servers ...ServerSpec) Spec {
 // look applies the observed results, as Run does.
 func look(p *Pool) { p.step(Now()) }
 
-func walk(p *Pool) []string { return names(p.Select(0, Now())) }
+func walk(p *Pool) []string { return names(p.Select(nil, 0, Now())) }
 
 func names(sel Selection) []string {
 	var names []string
@@ -65,7 +65,7 @@ func TestPoolsOfTheSameMachinesChooseTheSameOne(t *testing.T) {
 	used := map[string]bool{}
 	for i := range byte(100) {
 		key := balance.AddrKey(netip.AddrFrom4([4]byte{192, 0, 2, i}))
-		one, other, third := control.Select(key, Now()), data.Select(key, Now()), twice.Select(key, Now())
+		one, other, third := control.Select(nil, key, Now()), data.Select(nil, key, Now()), twice.Select(nil, key, Now())
 		if first, second := one.Next().Address, other.Next().Address; first.Addr() != second.Addr() {
 			t.Fatalf("client %d gets %s and %s", i, first, second)
 		}
@@ -287,11 +287,11 @@ func TestMaintenanceForgetsWhatWasObserved(t *testing.T) {
 	}
 }
 
-func TestSelectFromBeginsWithTheServerOfTheSession(t *testing.T) {
+func TestSelectBeginsWithTheServerOfTheSession(t *testing.T) {
 	p := New("web", quiet, func() {})
 	p.Update(filled(spec(false, a, b, c)))
 	for range 3 { // a session's request must not use up a turn of the round robin
-		sel := p.SelectFrom(p.Persisted([]byte("b")), 0, Now())
+		sel := p.Select(p.Persisted([]byte("b")), 0, Now())
 		if s := sel.Next(); s.Name != "b" {
 			t.Errorf("first = %s, want b", s.Name)
 		}
@@ -299,10 +299,10 @@ func TestSelectFromBeginsWithTheServerOfTheSession(t *testing.T) {
 	if got, want := walk(p), []string{"a", "b", "c"}; !slices.Equal(got, want) {
 		t.Errorf("walk after sessions that stayed = %v, want %v", got, want)
 	}
-	if got, want := names(p.SelectFrom(p.Persisted([]byte("b")), 0, Now())), []string{"b", "a", "c"}; !slices.Equal(got, want) {
+	if got, want := names(p.Select(p.Persisted([]byte("b")), 0, Now())), []string{"b", "a", "c"}; !slices.Equal(got, want) {
 		t.Errorf("walk from b = %v, want %v", got, want)
 	}
-	if got, want := names(p.SelectFrom(nil, 0, Now())), []string{"a", "b", "c"}; !slices.Equal(got, want) {
+	if got, want := names(p.Select(nil, 0, Now())), []string{"a", "b", "c"}; !slices.Equal(got, want) {
 		t.Errorf("walk from nobody = %v, want %v", got, want)
 	}
 }
@@ -335,10 +335,10 @@ func TestSelectDoesNotAllocate(t *testing.T) {
 	p := New("web", quiet, func() {})
 	p.Update(filled(spec(false, a, b)))
 	for name, f := range map[string]func(){
-		"Select":     func() { s := p.Select(0, Now()); s.Next() },
-		"SelectFrom": func() { s := p.SelectFrom(p.Persisted([]byte("b")), 0, Now()); s.Next(); s.Next() },
+		"Select":             func() { s := p.Select(nil, 0, Now()); s.Next() },
+		"Select with a bond": func() { s := p.Select(p.Persisted([]byte("b")), 0, Now()); s.Next(); s.Next() },
 		"a walk": func() {
-			s := p.Select(0, Now())
+			s := p.Select(nil, 0, Now())
 			for s.Next() != nil {
 			}
 		},
@@ -397,7 +397,7 @@ func BenchmarkSelect(b *testing.B) {
 	b.ReportAllocs()
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
-			sel := p.Select(0, Now())
+			sel := p.Select(nil, 0, Now())
 			sel.Next()
 		}
 	})

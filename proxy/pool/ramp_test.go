@@ -39,7 +39,7 @@ func (r *rig) check(name string, ok bool) {
 // name.
 func (r *rig) request() string {
 	r.t.Helper()
-	sel := r.Select(0, Now())
+	sel := r.Select(nil, 0, Now())
 	s := sel.Next()
 	if s == nil || !r.send(s.Name, good) {
 		r.t.Fatal("nobody takes the request")
@@ -91,7 +91,7 @@ func TestARampingServerTakesWhatOthersHaveNoRoomFor(t *testing.T) {
 		r.wantWeights("just back", 1, 0.1)
 		taken := map[string]int{}
 		for range 100 {
-			sel := r.Select(0, Now())
+			sel := r.Select(nil, 0, Now())
 			s := sel.Next()
 			for s != nil && !r.Begin(s) {
 				s = sel.Next()
@@ -178,7 +178,7 @@ func TestRareRequestsDoNotStarveARampingServer(t *testing.T) {
 		for end := now + s.Health.SlowStart; now < end; {
 			now += gap
 			p.step(now)
-			sel := p.Select(0, Now())
+			sel := p.Select(nil, 0, Now())
 			server := sel.Next()
 			server.Connections.Add(1)
 			if waited++; server == ramping.Server {

@@ -15,7 +15,7 @@ func serving(p *Pool, dead string, now time.Duration) (tries int, shares map[str
 	shares = map[string]int{}
 	for i := range 3000 {
 		now += time.Millisecond
-		sel := p.Select(balance.AddrKey(netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)})), now)
+		sel := p.Select(nil, balance.AddrKey(netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)})), now)
 		for s := sel.Next(); s != nil; s = sel.Next() {
 			if !p.Begin(s) {
 				continue
@@ -64,7 +64,7 @@ func TestAServerThatRefusedIsTriedByOneAndThenIsBack(t *testing.T) {
 	p.Update(filled(spec(false, a, b)))
 	dead := p.Members()[0].Server
 	first := func(at time.Duration) string {
-		sel := p.Select(0, at)
+		sel := p.Select(nil, 0, at)
 		return sel.Next().Name
 	}
 	count := func(at time.Duration) (n int) {

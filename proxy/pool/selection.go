@@ -27,9 +27,10 @@ type Selection struct {
 
 // Select starts the selection of a server for one request or connection. key is its
 // hash (see [Pool.Key]), or 0 if the algorithm does not hash. now is the time by [Now].
-// Select neither locks nor allocates.
-func (p *Pool) Select(key uint64, now time.Duration) Selection {
-	return Selection{view: p.view.Load(), key: key, now: now}
+// first is the server to which the request is bound (see [Pool.Persisted]), or nil. It is returned
+// before the algorithm chooses. Select neither locks nor allocates.
+func (p *Pool) Select(first *Server, key uint64, now time.Duration) Selection {
+	return Selection{view: p.view.Load(), key: key, now: now, preferred: first}
 }
 
 // Key returns the hash of a request for Select, or 0 if the pool's algorithm does not

@@ -36,9 +36,6 @@ type Sample struct {
 	places []place
 	last   uint32 // the number of the present window
 	random uint64
-
-	// TooLong counts requests that do not fit into a place.
-	TooLong uint64
 }
 
 type place struct {
@@ -73,7 +70,6 @@ func (s *Sample) Note(listener, route string, r route.Request, host, target []by
 	method := r.Method()
 	length := len(method) + len(host) + len(target)
 	if length > maxText {
-		s.TooLong++
 		return
 	}
 	const prime = 0x9e3779b97f4a7c15

@@ -53,8 +53,8 @@ func TestRequestsOfTheLastHourAreCounted(t *testing.T) {
 		}
 		return all
 	}
-	if got := fmt.Sprint(counts()); got != "map[GET a/new:5 GET a/old:3 POST a/old:1]" || s.TooLong != 1 {
-		t.Errorf("%s, and %d too long", got, s.TooLong)
+	if got := fmt.Sprint(counts()); got != "map[GET a/new:5 GET a/old:3 POST a/old:1]" {
+		t.Errorf("the counts are %s", got)
 	}
 	now += 20 * time.Minute
 	if got := fmt.Sprint(counts()); got != "map[GET a/new:5 POST a/old:1]" {

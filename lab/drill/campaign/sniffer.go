@@ -19,7 +19,6 @@ type sniffer struct {
 
 	mu     sync.Mutex
 	claims []holders.Claim // claims that heard has not returned yet
-	total  int
 	end    *arpwatch.End
 }
 
@@ -49,7 +48,6 @@ func (s *sniffer) keep(l arpwatch.Line) error {
 			name = c.MAC.String() // an unknown machine that claims a VIP is a holder as well
 		}
 		s.claims = append(s.claims, holders.Claim{At: c.At, Address: c.Address, Holder: name, Announces: c.Kind == arpwatch.Announcement})
-		s.total++
 	}
 	return nil
 }

@@ -116,7 +116,7 @@ func answering(tb testing.TB, body int) (*ServerConn, *discard) {
 	a := &answerer{fields: nginxFields(), body: make([]byte, body)}
 	out := &discard{}
 	config := ServerConfig(requestLimits)
-	c := NewServerConn(NewShared(), out, &config, a)
+	c := NewServerConn(new(Shared), out, &config, a)
 	window := settingsFrame(xhttp2.Setting{ID: xhttp2.SettingInitialWindowSize, Val: maxWindow})
 	if err := c.Feed(append([]byte(Preface), append(window, appendWindowUpdate(nil, 0, maxWindow-defaultWindow)...)...), 0); err != nil {
 		tb.Fatal(err)

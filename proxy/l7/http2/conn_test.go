@@ -271,22 +271,6 @@ func TestLongHeadIsContinued(t *testing.T) {
 	}
 }
 
-func TestConfigFaults(t *testing.T) {
-	good := []Config{ServerConfig(requestLimits), ClientConfig()}
-	for _, c := range good {
-		if err := c.Validate(); err != nil {
-			t.Error(err)
-		}
-	}
-	bad := Config{StreamWindow: 65534, ConnWindow: 1 << 31}
-	err := bad.Validate()
-	for _, name := range []string{"limits.fields", "limits.line", "limits.head", "max_streams", "stream_window", "conn_window"} {
-		if err == nil || !strings.Contains(err.Error(), name) {
-			t.Errorf("%s is not in %v", name, err)
-		}
-	}
-}
-
 // If a stream was reset so long ago that the ring has forgotten it, frames on
 // it do not count as an error.
 func TestResetRing(t *testing.T) {

@@ -219,7 +219,7 @@ func FuzzServerConn(f *testing.F) {
 		m := newMoody(t, moods)
 		config := ServerConfig(requestLimits)
 		config.StreamWindow, config.ConnWindow, config.MaxStreams = defaultWindow, defaultWindow, 10
-		c := NewServerConn(NewShared(), m.out, &config, m)
+		c := NewServerConn(new(Shared), m.out, &config, m)
 		m.c = &c.conn
 		m.run(append([]byte(Preface+string(raw(frameSettings, 0, 0, nil))), in...), step)
 		m.readable(0)
@@ -240,7 +240,7 @@ func FuzzClientConn(f *testing.F) {
 		m := newMoody(t, moods)
 		config := ClientConfig()
 		config.StreamWindow, config.ConnWindow = defaultWindow, defaultWindow
-		c := NewClientConn(NewShared(), m.out, &config, m)
+		c := NewClientConn(new(Shared), m.out, &config, m)
 		m.c = &c.conn
 		m.open = []*Stream{c.NewStream(request("GET"), true), c.NewStream(request("POST"), false), c.NewStream(request("HEAD"), true)}
 		m.open[1].WriteData(make([]byte, 100_000), true)
@@ -315,7 +315,7 @@ func FuzzFrameOrder(f *testing.F) {
 		m := newMoody(t, moods)
 		config := ServerConfig(requestLimits)
 		config.StreamWindow, config.ConnWindow, config.MaxStreams = defaultWindow, defaultWindow, 6
-		c := NewServerConn(NewShared(), m.out, &config, m)
+		c := NewServerConn(new(Shared), m.out, &config, m)
 		m.c = &c.conn
 		m.run(append([]byte(Preface+string(raw(frameSettings, 0, 0, nil))), script...), 1+len(moods)*7)
 		m.readable(0)

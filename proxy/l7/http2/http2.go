@@ -18,8 +18,6 @@
 package http2
 
 import (
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
@@ -70,23 +68,6 @@ func ServerConfig(limits http1.Limits) Config {
 func ClientConfig() Config {
 	const streams, window = 128, 256 << 10
 	return Config{Limits: http1.ResponseLimits(), MaxStreams: streams, StreamWindow: window, ConnWindow: streams * window}
-}
-
-// Validate reports every value that is out of range.
-func (c *Config) Validate() error {
-	var errs []error
-	check := func(name string, value, low, high int) {
-		if value < low || value > high {
-			errs = append(errs, fmt.Errorf("%s: %d is not within %d to %d", name, value, low, high))
-		}
-	}
-	check("limits.fields", c.Limits.Fields, 1, 10_000)
-	check("limits.line", c.Limits.Line, 64, 1<<20)
-	check("limits.head", c.Limits.Head, 256, 1<<20)
-	check("max_streams", c.MaxStreams, 1, 10_000)
-	check("stream_window", c.StreamWindow, defaultWindow, 1<<30)
-	check("conn_window", c.ConnWindow, defaultWindow, 1<<30)
-	return errors.Join(errs...)
 }
 
 // Handler receives the events that client and server connections have in common. Slices
@@ -201,9 +182,6 @@ type Shared struct {
 	blocks  []*block
 	dirty   []*conn // connections with queued bytes
 }
-
-// NewShared makes the Shared of one loop.
-func NewShared() *Shared { return &Shared{} }
 
 // Flush sends the queued bytes of all connections. Feed, Drained and Closed call it
 // themselves. A caller that uses a stream or connection outside of these calls (after a

@@ -284,7 +284,7 @@ func TestInteropConcurrentStreams(t *testing.T) {
 // request.
 func TestInteropGracefulEnd(t *testing.T) {
 	l := newLoop(t)
-	shared := NewShared()
+	shared := new(Shared)
 	left := 0 // the number of connections that the server has ended
 	config := ServerConfig(requestLimits)
 	addr := listen(t, func(conn net.Conn) {

@@ -142,7 +142,7 @@ type peer struct {
 }
 
 func newPeer(t *testing.T) *peer {
-	p := &peer{t: t, h: &recorder{}, out: &wire{}, shared: NewShared()}
+	p := &peer{t: t, h: &recorder{}, out: &wire{}, shared: new(Shared)}
 	p.enc = hpack.NewEncoder(&p.block)
 	p.dec = hpack.NewDecoder(4096, nil)
 	return p

@@ -301,7 +301,7 @@ func (r relayBack) GoAway(Code) {}
 func startRelay(t *testing.T, server string, configure func(front, back *Config)) string {
 	t.Helper()
 	l := newLoop(t)
-	shared := NewShared()
+	shared := new(Shared)
 	front, back := ServerConfig(requestLimits), ClientConfig()
 	if configure != nil {
 		configure(&front, &back)

@@ -11,9 +11,6 @@ const (
 	Maintenance Admin = "maintenance" // gets no requests and is not checked
 )
 
-// Known reports whether a is one of the states above.
-func (a Admin) Known() bool { return a == InService || a == Draining || a == Maintenance }
-
 // Status returns the status that is shown to operators, in capitals. It is the
 // administrative state if one is set, and otherwise the health. A server that
 // waits for its first check is shown as UNHEALTHY, since it gets no requests.

@@ -130,11 +130,8 @@ func TestAdminStatus(t *testing.T) {
 		{Maintenance, false, "MAINTENANCE"},
 	}
 	for _, tt := range tests {
-		if got := tt.admin.Status(tt.healthy); got != tt.want || !tt.admin.Known() {
-			t.Errorf("%q, healthy %v: %s, known %v; want %s", tt.admin, tt.healthy, got, tt.admin.Known(), tt.want)
+		if got := tt.admin.Status(tt.healthy); got != tt.want {
+			t.Errorf("%q, healthy %v: %s; want %s", tt.admin, tt.healthy, got, tt.want)
 		}
-	}
-	if Admin("off").Known() {
-		t.Error("an unknown word is known")
 	}
 }

@@ -309,3 +309,9 @@ func TestCompileTakes(t *testing.T) {
 		})
 	}
 }
+
+// Match is like Find, without the reason.
+func (t *Table) Match(r Request) int {
+	rule, _ := t.Find(r)
+	return rule
+}

@@ -98,13 +98,7 @@ type scratch struct{ a, b [maxNormal]byte }
 // escape.
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
-// Match returns the index of the rule that applies to a request, or None.
-func (t *Table) Match(r Request) int {
-	rule, _ := t.Find(r)
-	return rule
-}
-
-// Find is like Match, and also returns the reason if the result is None.
+// Find returns the index of the rule that applies to a request, or None and the reason.
 func (t *Table) Find(r Request) (int, Reason) {
 	h := t.host(r.Host())
 	path := r.Path()

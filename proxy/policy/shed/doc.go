@@ -14,9 +14,12 @@
 // # A pool's part
 //
 // Each pool has a [Gate], a [RetryBudget] and, if its limit is adaptive, a [Gradient].
-// Each server has a [Slot]. The gate's limit is
+// The gate's limit is
 //
-//	Least(config.MaxInFlight, gradient.Limit(), Capacity(slots, usable))
+//	Least(config.MaxInFlight, gradient.Limit(), capacity)
+//
+// where capacity is the sum of the limits of the usable servers, plus the requests that
+// are still in flight on the others. Package pool counts the requests of each server.
 //
 // Call SetLimit again whenever a part of it changes: a window of the gradient was
 // closed, a server was added or removed, its health or its limit changed, or a request
@@ -35,17 +38,17 @@
 //     false, ignore the wake-up. When the timer fires or the client disconnects, call
 //     Gate.Cancel. If this returns Admitted, the request has got a slot after all,
 //     which must be used or released.
-//  4. Call Slot.TryAcquire for the server that the balancer chooses, and for the next
+//  4. Take a slot of the server that the balancer chooses, or of the next
 //     one if this one is full. If all are full, call Gate.Release and answer with 503
 //     for the reason [ServersFull].
 //  5. When the head of the response has arrived, call Gradient.Sample. If the request
 //     ends before that, because of a timeout or because the client has disconnected,
 //     call Gradient.GivenUp. Call neither if the connection was refused or broke, or if
 //     the server answered with an error.
-//  6. If an attempt fails and may be repeated, call Slot.Release and RetryBudget.Retry.
+//  6. If an attempt fails and may be repeated, return the server's slot and call RetryBudget.Retry.
 //     If the budget allows it, continue at 4 with the next server. Keep the gate's
 //     slot, since a retry must not be queued or admitted again.
-//  7. At the end of the request, in all cases, call Slot.Release first and then
+//  7. At the end of the request, in all cases, return the server's slot first and then call
 //     Gate.Release, so that the next admitted request finds the server free. Wake the
 //     waiter that Gate.Release returns.
 //

@@ -205,7 +205,6 @@ func TestMisuseOfCountsPanics(t *testing.T) {
 		f    func()
 	}{
 		{"a slot of the gate that nobody holds", func() { NewGate(1, 0, time.Second).Release(0) }},
-		{"a slot of a server that nobody holds", func() { new(Slot).Release() }},
 		{"a connection that is not counted", func() { newLimitedConnections(1, 1).release(0) }},
 		{"a waiter in two places of a queue", func() {
 			g := NewGate(1, 2, time.Second)

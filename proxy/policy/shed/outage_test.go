@@ -30,7 +30,7 @@ const (
 // backend is a server with the proxy's view of it.
 type backend struct {
 	station *station
-	slot    Slot
+	slots   int  // the requests in flight
 	alive   bool // the real state
 	usable  bool // the state that the checks report
 }
@@ -65,7 +65,6 @@ func newOutage(seed uint64, shedding bool) *outage {
 	}
 	for range fleet {
 		b := &backend{alive: true, usable: true, station: &station{w: o.w, workers: 10, service: 50 * ms, burden: 0.1}}
-		b.slot.SetLimit(o.config.ServerMaxInFlight)
 		o.servers = append(o.servers, b)
 	}
 	o.gradient = NewGradient(*o.config.Adaptive)
@@ -91,11 +90,14 @@ func (o *outage) switchServers(alive bool) {
 }
 
 func (o *outage) limit() int {
-	slots := make([]*Slot, len(o.servers))
-	for i, b := range o.servers {
-		slots[i] = &b.slot
+	capacity := 0
+	for _, b := range o.servers {
+		if b.usable {
+			capacity += o.config.ServerMaxInFlight
+		} else {
+			capacity += b.slots
+		}
 	}
-	capacity := Capacity(slots, func(i int) bool { return o.servers[i].usable })
 	beside := Least(o.config.MaxInFlight, capacity)
 	o.gradient.Beside(beside)
 	return Least(o.gradient.Limit(), beside)
@@ -198,13 +200,16 @@ func (c *call) try() {
 	for range o.servers {
 		b := o.servers[o.next%fleet]
 		o.next++
-		if !b.usable || o.shedding && !b.slot.TryAcquire() {
+		if !b.usable || o.shedding && b.slots >= o.config.ServerMaxInFlight {
 			continue
+		}
+		if o.shedding {
+			b.slots++
 		}
 		c.tried++
 		if !b.alive { // the server refuses connections until the checks notice
 			if o.shedding {
-				b.slot.Release()
+				b.slots--
 				if !o.budget.Retry(o.w.now) {
 					break
 				}
@@ -262,7 +267,7 @@ func (c *call) release() {
 	}
 	c.holding = false
 	if c.server != nil {
-		c.server.slot.Release()
+		c.server.slots--
 		if !c.server.usable {
 			c.o.adjust()
 		}
@@ -338,7 +343,7 @@ func TestSheddingKeepsAnOutageFromSpreading(t *testing.T) {
 // held returns how many slots of servers are taken.
 func (o *outage) held() (n int) {
 	for _, b := range o.servers {
-		n += b.slot.InFlight()
+		n += b.slots
 	}
 	return n
 }

@@ -18,8 +18,8 @@ const (
 	QueueTimeout // waited for the queue's whole timeout
 
 	// ServersFull means that the request was admitted to the pool, but all
-	// servers that may serve it are at their own limits. It is not returned by
-	// this package, but for use by callers. See [Capacity].
+	// servers that may serve it are at their own limits. This package
+	// never returns it; callers use it.
 	ServersFull
 )
 

@@ -53,7 +53,6 @@ type Wait struct {
 type Try struct {
 	ID     tracecontext.SpanID
 	Method string
-	Host   string // as the server got it
 	Target string
 	step.Try
 }
@@ -97,11 +96,10 @@ func (q *recording) Queued(pool string, from, until time.Duration) {
 func (q *recording) Tried(t *step.Try, head []byte) {
 	if q.Attempts++; len(q.Tries) < maxTries {
 		one := Try{ID: q.next, Try: *t}
-		line, rest, _ := bytes.Cut(head, []byte("\r\n"))
+		line, _, _ := bytes.Cut(head, []byte("\r\n"))
 		method, line, _ := bytes.Cut(line, []byte(" "))
 		target, _, _ := bytes.Cut(line, []byte(" "))
-		host, _, _ := bytes.Cut(bytes.TrimPrefix(rest, []byte("Host: ")), []byte("\r\n"))
-		one.Method, one.Target, one.Host = cut(method), cut(target), cut(host)
+		one.Method, one.Target = cut(method), cut(target)
 		q.Tries = append(q.Tries, one)
 	}
 	before := q.next

@@ -29,7 +29,7 @@ type Event struct {
 	ID              string
 	At              time.Time
 	Client          string
-	Method, Path    string
+	Path            string
 	Listener, Route string
 	Blocked         bool
 	Hits            []Hit
@@ -76,7 +76,7 @@ func newReport() report { return report{findings: map[findingKey]*list.Element{}
 // note reports a request.
 func (f *Firewall) note(q *request, found findings, limit string, blocked bool) {
 	e := Event{
-		ID: q.id, At: q.at, Client: q.client, Method: short(q.method), Path: short(q.path()), Listener: q.listener, Route: q.route, Blocked: blocked,
+		ID: q.id, At: q.at, Client: q.client, Path: short(q.path()), Listener: q.listener, Route: q.route, Blocked: blocked,
 	}
 	if limit != "" {
 		e.Hits = []Hit{{Message: limit}}
