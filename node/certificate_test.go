@@ -129,7 +129,7 @@ func TestNodesConnectForYears(t *testing.T) {
 			defer server.Close()
 			answered := make(chan error, 1)
 			go func() {
-				conn := tls.Server(server, to.identity.ServerTLS(nil))
+				conn := tls.Server(server, to.identity.ServerTLS())
 				_, err := conn.Write([]byte("hello"))
 				answered <- err
 			}()

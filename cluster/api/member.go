@@ -175,8 +175,7 @@ func (s *Server) Register(ctx context.Context, request *pharosv1.RegisterRequest
 
 // Admitted says whether a node belongs to the cluster. As long as this node knows no members,
 // Admitted returns true for every node, since this node must first hear the leader to learn who
-// the members are. The Server checks each call with it. In a security.Authorize, use it only
-// for security.ProtoGRPC, for the reason given there.
+// the members are. The Server checks each call with it.
 func Admitted(state fsm.State, name string) bool {
 	_, ok := state.Members[name]
 	return ok || len(state.Members) == 0

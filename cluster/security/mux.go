@@ -20,10 +20,9 @@ const (
 
 // MuxConfig is the configuration of a Mux.
 type MuxConfig struct {
-	Listener  net.Listener // It accepts plain TCP on the control port. The Mux closes it.
-	Identity  *Identity
-	Authorize Authorize // nil to admit every node with a certificate of the cluster
-	Logger    *slog.Logger
+	Listener net.Listener // It accepts plain TCP on the control port. The Mux closes it.
+	Identity *Identity
+	Logger   *slog.Logger
 	// Refused is called for each client that is refused, but not for connections that break. It may be
 	// nil.
 	Refused func(remote net.Addr, reason error)
@@ -69,7 +68,7 @@ func NewMux(c MuxConfig) *Mux {
 		c.Refused = func(net.Addr, error) {}
 	}
 	m := &Mux{
-		config:    c.Identity.ServerTLS(c.Authorize),
+		config:    c.Identity.ServerTLS(),
 		listener:  c.Listener,
 		logger:    c.Logger,
 		refused:   c.Refused,

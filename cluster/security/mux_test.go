@@ -117,12 +117,8 @@ func TestMuxSplitsByProtocol(t *testing.T) {
 	_, id := create(t, "n1")
 	n2 := sibling(t, id, "n2")
 	_, stranger := create(t, "n2")
-	refused := "n3"
-	n3 := sibling(t, id, refused)
 
-	mux, address := startMux(t, MuxConfig{Identity: id, Authorize: func(proto, node string) bool {
-		return proto == ProtoRaft || node != refused
-	}}, nil)
+	mux, address := startMux(t, MuxConfig{Identity: id}, nil)
 	for _, listener := range []net.Listener{mux.GRPC(), mux.HTTP(), mux.Raft(), mux.Join()} {
 		echo(t, listener)
 	}
@@ -154,13 +150,10 @@ func TestMuxSplitsByProtocol(t *testing.T) {
 		{"HTTP as curl offers it", bare("h2", "http/1.1"), "stranger"},
 		{"HTTP as Ansible offers it: no protocol", bare(), "stranger"},
 		{"HTTP of a member", n2.ClientTLS("", ProtoHTTP), "n2"},
-		{"HTTP of a removed member", n3.ClientTLS("", ProtoHTTP), ""},
 		{"unknown protocol", n2.ClientTLS("", "http/3"), ""},
 		{"another cluster's certificate", otherCA, ""},
 		{"another cluster's node, by its own rules", stranger.ClientTLS("", ProtoGRPC), ""},
 		{"TLS 1.2", old, ""},
-		{"a removed member's gRPC", n3.ClientTLS("", ProtoGRPC), ""},
-		{"raft is left to raft", n3.ClientTLS("", ProtoRaft), "n3"},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {

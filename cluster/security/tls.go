@@ -18,30 +18,20 @@ const (
 	ProtoJoin  = "pharos-join"  // the join exchange; no client certificate
 )
 
-// ErrRefused means that the peer has a certificate of this cluster, but may not connect, for
-// example because the node was removed.
-var ErrRefused = errors.New("the node is not a member of this cluster")
-
-// Authorize says whether a node, whose certificate has been verified, may use a protocol. It
-// must be quick, since it runs inside handshakes.
-//
-// Authorize gets the protocol because it may check the replicated list of members only for
-// ProtoGRPC, and not for ProtoRaft. A node that was down while the present leader joined does
-// not know that leader yet. It would refuse the only connection over which it could learn about
-// the leader.
-type Authorize func(proto, node string) bool
-
-// ServerTLS returns the TLS configuration of the control port. If authorize is nil, every node
-// with a certificate of this cluster is admitted. Operators are admitted only to ProtoGRPC and
+// ServerTLS returns the TLS configuration of the control port. Operators are admitted only to ProtoGRPC and
 // ProtoHTTP, and only there can a client be without a certificate.
-func (id *Identity) ServerTLS(authorize Authorize) *tls.Config {
+//
+// Every node with a certificate of this cluster is admitted, and the API checks for each call whether it is a member.
+// Raft must not check that: a node that was down while the present leader joined would refuse the only
+// connection over which it could learn about that leader.
+func (id *Identity) ServerTLS() *tls.Config {
 	members := id.base()
 	members.NextProtos = []string{ProtoGRPC, ProtoRaft, ProtoLease}
 	members.ClientAuth = tls.RequireAndVerifyClientCert
 	members.VerifyConnection = func(cs tls.ConnectionState) error {
-		return id.verifyCaller(cs, cs.NegotiatedProtocol, authorize)
+		return id.verifyCaller(cs, cs.NegotiatedProtocol)
 	}
-	open := map[string]*tls.Config{ProtoGRPC: id.openTLS(ProtoGRPC, authorize), ProtoHTTP: id.openTLS(ProtoHTTP, authorize)}
+	open := map[string]*tls.Config{ProtoGRPC: id.openTLS(ProtoGRPC), ProtoHTTP: id.openTLS(ProtoHTTP)}
 	join := id.base()
 	join.NextProtos = []string{ProtoJoin}
 	join.ClientAuth = tls.NoClientCert
@@ -67,18 +57,11 @@ func (id *Identity) ServerTLS(authorize Authorize) *tls.Config {
 
 // verifyCaller checks that a certificate gives access to a protocol, after its chain has been
 // verified.
-func (id *Identity) verifyCaller(cs tls.ConnectionState, proto string, authorize Authorize) error {
+func (id *Identity) verifyCaller(cs tls.ConnectionState, proto string) error {
 	if id.verifyOperator(cs, proto) {
 		return nil
 	}
-	name, err := id.verifyMember(cs)
-	if err != nil {
-		return err
-	}
-	if authorize != nil && !authorize(proto, name) {
-		return fmt.Errorf("node %s: %w", name, ErrRefused)
-	}
-	return nil
+	return id.verifyMember(cs)
 }
 
 // ClientTLS returns the TLS configuration for a connection to a member: to the one with the
@@ -88,10 +71,7 @@ func (id *Identity) ClientTLS(peer string, protos ...string) *tls.Config {
 	config.NextProtos = protos
 	config.RootCAs = id.present().pool
 	config.ServerName = memberDNS(id.clusterID, peer)
-	config.VerifyConnection = func(cs tls.ConnectionState) error {
-		_, err := id.verifyMember(cs)
-		return err
-	}
+	config.VerifyConnection = id.verifyMember
 	return config
 }
 
@@ -144,18 +124,18 @@ func (id *Identity) base() *tls.Config {
 
 // verifyMember checks that a certificate belongs to a node of this cluster, after its chain has
 // been verified.
-func (id *Identity) verifyMember(cs tls.ConnectionState) (string, error) {
+func (id *Identity) verifyMember(cs tls.ConnectionState) error {
 	if len(cs.VerifiedChains) == 0 || len(cs.PeerCertificates) == 0 {
-		return "", errors.New("the peer's certificate was not verified")
+		return errors.New("the peer's certificate was not verified")
 	}
 	clusterID, name, err := memberOf(cs.PeerCertificates[0])
 	if err != nil {
-		return "", err
+		return err
 	}
 	if clusterID != id.clusterID {
-		return "", fmt.Errorf("node %s belongs to cluster %s, and this node belongs to %s", name, clusterID, id.clusterID)
+		return fmt.Errorf("node %s belongs to cluster %s, and this node belongs to %s", name, clusterID, id.clusterID)
 	}
-	return name, nil
+	return nil
 }
 
 // joinTLS returns the TLS configuration for a node that has no identity yet. The server must

@@ -38,7 +38,7 @@ func protocolFor(offered []string) string {
 
 // openTLS returns the TLS configuration for a protocol whose callers prove who they are by a
 // certificate or by a token. A certificate that is given must be of this cluster.
-func (id *Identity) openTLS(proto string, authorize Authorize) *tls.Config {
+func (id *Identity) openTLS(proto string) *tls.Config {
 	config := id.base()
 	config.GetCertificate = id.certificateFor
 	config.NextProtos = []string{proto}
@@ -47,7 +47,7 @@ func (id *Identity) openTLS(proto string, authorize Authorize) *tls.Config {
 		if len(cs.PeerCertificates) == 0 {
 			return nil
 		}
-		return id.verifyCaller(cs, proto, authorize)
+		return id.verifyCaller(cs, proto)
 	}
 	return config
 }

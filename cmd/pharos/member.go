@@ -116,9 +116,12 @@ func newMemberRemoveCommand(o *options) *cobra.Command {
 		Use:   "remove NAME",
 		Short: "Remove a node from the cluster permanently",
 		Long: `Remove a node from the cluster: it loses its vote, and the other nodes refuse its
-certificate. The node itself is not stopped, and keeps serving traffic. Drain and
+calls of the API. The node itself is not stopped, and keeps serving traffic. Drain and
 stop it first, unless it is dead. In a cluster of two, stop it only afterwards, since
 the removal needs its vote.
+
+The node's data directory still has the cluster's keys. Delete it. If somebody else
+may have read it, replace the keys: see "pharos docs security".
 
 The removal is refused if the remaining nodes that are up would have no majority.`,
 		Args: arguments(1, 1, "the NAME of a member"),
