@@ -49,7 +49,7 @@ func check(dir string, cfg Config) (checked, error) {
 	if err := c.readLog(dir, marked); err != nil {
 		return c, err
 	}
-	damaged, err := c.readSnapshots(dir, cfg)
+	damaged, err := c.readSnapshots(dir)
 	if err != nil {
 		return c, err
 	}
@@ -125,7 +125,7 @@ type damagedSnapshot struct {
 }
 
 // readSnapshots reads all snapshots. It keeps the state of the newest sound one, and returns the damaged ones.
-func (c *checked) readSnapshots(dir string, cfg Config) ([]damagedSnapshot, error) {
+func (c *checked) readSnapshots(dir string) ([]damagedSnapshot, error) {
 	c.state = fsm.New()
 	entries, err := os.ReadDir(snapDir(dir))
 	if errors.Is(err, fs.ErrNotExist) {

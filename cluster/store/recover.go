@@ -181,7 +181,7 @@ func replay(cfg Config) (fsm.State, error) {
 	s, err := open(cfg, dir)
 	if err != nil {
 		c := checked{state: fsm.New()}
-		_, _ = c.readSnapshots(dir, cfg) // only the first error matters
+		_, _ = c.readSnapshots(dir) // only the first error matters
 		if c.newer != nil {
 			err = &OutdatedError{Err: c.newer}
 		}

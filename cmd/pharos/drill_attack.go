@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/netip"
@@ -41,7 +40,7 @@ func newDrillAttackCommand() *cobra.Command {
 			}()
 			over := make(chan struct{})
 			go func() { defer close(over); a.Run(ctx) }()
-			return tellMet(ctx, cmd.OutOrStdout(), a, over)
+			return tellMet(cmd.OutOrStdout(), a, over)
 		},
 	}
 	f := cmd.Flags()
@@ -54,7 +53,7 @@ func newDrillAttackCommand() *cobra.Command {
 }
 
 // tellMet prints the result of the attack so far, again and again, unless it is 0.
-func tellMet(ctx context.Context, w io.Writer, a *attack.Attack, over <-chan struct{}) error {
+func tellMet(w io.Writer, a *attack.Attack, over <-chan struct{}) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for {

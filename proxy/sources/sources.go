@@ -92,7 +92,8 @@ func (f *Filter) Make(file reload.Read) (networks int, err error) {
 
 // Admits reports whether a client is served.
 func (f *Filter) Admits(client netip.Addr) bool {
-	t, v := f.tables.Load(), unlisted
+	t := f.tables.Load()
+	var v verdict
 	if client = client.Unmap(); client.Is4() {
 		v = t.four.find(number4(client))
 	} else {

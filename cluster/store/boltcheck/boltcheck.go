@@ -60,7 +60,7 @@ type checker struct {
 // error of visit. pageSize is the page size of the machine, which bbolt uses if the first meta
 // page is unreadable.
 func Check(r io.ReaderAt, size int64, pageSize int, visit Visit) error {
-	m, err := readMeta(r, size, pageSize)
+	m, err := readMeta(r, pageSize)
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func Check(r io.ReaderAt, size int64, pageSize int, visit Visit) error {
 }
 
 // readMeta returns the newer of the undamaged meta pages.
-func readMeta(r io.ReaderAt, size int64, pageSize int) (meta, error) {
+func readMeta(r io.ReaderAt, pageSize int) (meta, error) {
 	first, err := metaAt(r, 0)
 	if err == nil {
 		pageSize = int(first.pageSize)

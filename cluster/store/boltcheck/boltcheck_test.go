@@ -155,7 +155,7 @@ func TestDamageIsNamed(t *testing.T) {
 		reseal(d)
 	}
 	root := func(d []byte) []byte {
-		m, err := readMeta(bytes.NewReader(d), int64(len(d)), page)
+		m, err := readMeta(bytes.NewReader(d), page)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -36,7 +36,7 @@ func (c *converter) plainCondition(s *section, words []string) (rest []string, w
 	if i < 0 {
 		return words, &formula{op: always}, nil
 	}
-	when, err = c.terms(s, words[i+1:], 0)
+	when, err = c.terms(s, words[i+1:])
 	if err == nil && words[i] == "unless" {
 		when = negate(when)
 	}
@@ -44,7 +44,7 @@ func (c *converter) plainCondition(s *section, words []string) (rest []string, w
 }
 
 // terms reads conditions: side by side, all must hold; || is between alternatives.
-func (c *converter) terms(s *section, words []string, depth int) (*formula, error) {
+func (c *converter) terms(s *section, words []string) (*formula, error) {
 	if len(words) == 0 {
 		return nil, unable("the condition is missing")
 	}
@@ -73,7 +73,7 @@ func (c *converter) terms(s *section, words []string, depth int) (*formula, erro
 			one, err = c.test(s, words[i+1:i+end])
 			i += end
 		} else {
-			one, err = c.named(s, word, depth)
+			one, err = c.named(s, word)
 		}
 		if err != nil {
 			return nil, err
@@ -98,7 +98,7 @@ var predefined = map[string][]string{
 }
 
 // named returns the condition of a name: one of the ACLs with that name must hold.
-func (c *converter) named(s *section, name string, depth int) (*formula, error) {
+func (c *converter) named(s *section, name string) (*formula, error) {
 	key := name
 	if c.responding {
 		key += " for responses"

@@ -311,13 +311,13 @@ func (b *builder) end(r *rule) {
 			}
 		}
 	}
-	for _, route := range b.routesOf(b.have, r) {
+	for _, route := range b.routesOf(b.have) {
 		b.add(route, r, &changes, "")
 	}
 }
 
 // routesOf returns the routes for some conditions, or none if they would exceed the listener's limit.
-func (b *builder) routesOf(c conditions, r *rule) []registry.Route {
+func (b *builder) routesOf(c conditions) []registry.Route {
 	all := c.routes()
 	if len(all) > allowed.Routes {
 		b.full = true
@@ -342,7 +342,7 @@ func (b *builder) rewritten(r *rule, changes *changes, w *rewriting) bool {
 	}
 	have := b.have
 	have.paths = nil
-	for _, route := range b.routesOf(have, r) {
+	for _, route := range b.routesOf(have) {
 		for _, v := range variants {
 			if err := fits("redirect_path", w.checked(v.path)); err != nil {
 				b.c.account.Say(w.line, convert.Lost, err.Error())

@@ -105,7 +105,7 @@ func (b *builder) addWithPath(r *rule, changes *changes, path string) {
 	variants, _, _ := (&rewriting{regex: "^.*$", with: "/"}).variants(b.have.paths) // This regex fits each condition.
 	have := b.have
 	have.paths = nil
-	for _, route := range b.routesOf(have, r) {
+	for _, route := range b.routesOf(have) {
 		for _, v := range variants {
 			v.set(&route)
 			b.add(route, r, changes, path)

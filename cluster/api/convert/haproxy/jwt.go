@@ -47,7 +47,7 @@ func (c *converter) tokenRules(s *section) map[*directive.Directive][]*rule {
 		if !ok || !signature.must || signature.values != "1" || len(signature.calls) != 1 || signature.calls[0].name != "jwt_verify" {
 			continue
 		}
-		when, err := c.terms(s, append([]string{"TRUE"}, signature.among...), 0)
+		when, err := c.terms(s, append([]string{"TRUE"}, signature.among...))
 		if c.whole(line); err != nil {
 			continue
 		}

@@ -38,7 +38,7 @@ func (c conditions) and(a *atom) (out conditions, never bool, err error) {
 			}
 		}
 		before := c.hosts
-		c.hosts, never, err = narrow(c.hosts, a.texts)
+		c.hosts, never = narrow(c.hosts, a.texts)
 		if !never && len(c.hosts) > 1 && (len(c.hosts) > 2 || names(c.hosts[0]) == nil == (names(c.hosts[1]) == nil)) {
 			c.hosts = before // A route has only one regex for the host, so this one becomes a condition in its key when.
 			return c.and(newAtom(atom{on: templated, name: "${host}", texts: a.texts}).atom)
@@ -48,12 +48,12 @@ func (c conditions) and(a *atom) (out conditions, never bool, err error) {
 		}
 	case path:
 		before := c
-		if c.paths, never, err = narrow(c.paths, a.texts); !never && len(c.paths) > 1 {
+		if c.paths, never = narrow(c.paths, a.texts); !never && len(c.paths) > 1 {
 			return before.and(newAtom(atom{on: templated, name: "${path.decoded}", texts: a.texts}).atom)
 		}
 	case wholeQuery:
 		before := c
-		if c.queries, never, err = narrow(c.queries, a.texts); !never && len(c.queries) > 1 {
+		if c.queries, never = narrow(c.queries, a.texts); !never && len(c.queries) > 1 {
 			return before.and(newAtom(atom{on: templated, name: "${query}", texts: a.texts}).atom)
 		}
 	case method:
@@ -99,15 +99,15 @@ func (c conditions) and(a *atom) (out conditions, never bool, err error) {
 }
 
 // narrow adds a list of alternatives to lists that must all hold. It joins two where that is possible.
-func narrow(lists [][]text, more []text) (out [][]text, never bool, err error) {
+func narrow(lists [][]text, more []text) (out [][]text, never bool) {
 	for i, list := range lists {
 		if joined, ok := both(list, more); ok {
 			out := slices.Clone(lists)
 			out[i] = joined
-			return out, len(joined) == 0, nil
+			return out, len(joined) == 0
 		}
 	}
-	return append(lists[:len(lists):len(lists)], more), false, nil
+	return append(lists[:len(lists):len(lists)], more), false
 }
 
 // apart takes out networks that are within others.

@@ -129,7 +129,7 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 		e, err := c.sample(s, set)
 		if err == nil {
 			e.early, e.compare = true, oneValue(e.name, e.compare)
-			err = e.take(all[1:])
+			e.take(all[1:])
 		}
 		return e, err
 	}
@@ -196,14 +196,15 @@ func (c *converter) sample(s *section, expression string) (sample, error) {
 		e.others = append([]call{{name: first.name}}, all[1:]...)
 		return e, nil
 	}
-	return e, e.take(all[1:])
+	e.take(all[1:])
+	return e, nil
 }
 
 // anyPort finds the regexes for the port of a host.
 var anyPort = convert.Pattern(`^:(\[0-9\]|\\d|\.)[+*]\$?$`)
 
 // take applies converters that make no difference to Pharos, or only to the case.
-func (e *sample) take(converters []call) error {
+func (e *sample) take(converters []call) {
 	for i, one := range converters {
 		switch {
 		case one.name == "lower" || one.name == "upper":
@@ -215,10 +216,9 @@ func (e *sample) take(converters []call) error {
 			e.bare = true
 		default:
 			e.others = converters[i:]
-			return nil
+			return
 		}
 	}
-	return nil
 }
 
 // inRE2 returns a condition with its regex in the syntax of RE2.

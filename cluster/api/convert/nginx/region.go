@@ -301,8 +301,8 @@ func (g region) and(known *overlaps, e *expression) (part region, groups map[str
 	case !anywhere.second || g.all():
 		return region{whole: e.whole}, nil, some
 	case g.prefix != "":
-		if part, groups, f = g.behindPrefix(known, e); f != uncertain {
-			return part, groups, f
+		if part, f = g.behindPrefix(known, e); f != uncertain {
+			return part, nil, f
 		}
 		if rest, ok := behind(e.whole, g.prefix); ok {
 			return region{whole: regexp.QuoteMeta(g.prefix) + rest}, e.groupsOf(unknown), some
@@ -345,7 +345,7 @@ func (g region) under(known *overlaps, prefix string) (region, fate) {
 	if !anywhere || err != nil {
 		return g, uncertain
 	}
-	part, _, f := all.behindPrefix(known, e)
+	part, f := all.behindPrefix(known, e)
 	return part, f
 }
 
@@ -400,16 +400,16 @@ var ending = convert.Pattern(`^\^?(\(?)\.[*+](\)?)(\\\..*)$`)
 
 // behindPrefix returns the paths of a prefix in which an expression is found. It may begin within the prefix,
 // as /api/(.*) does in /api, or behind it.
-func (g region) behindPrefix(known *overlaps, e *expression) (part region, groups map[string]string, f fate) {
+func (g region) behindPrefix(known *overlaps, e *expression) (part region, f fate) {
 	if m := ending().FindStringSubmatch(e.text); m != nil && !convert.HasAlternatives(e.text) && !strings.Contains(g.prefix, ".") {
 		flags := ""
 		if e.fold {
 			flags = "(?i)"
 		}
-		return region{whole: m[1] + regexp.QuoteMeta(g.prefix) + ".*" + m[2] + flags + wholly("^"+m[3])}, nil, some
+		return region{whole: m[1] + regexp.QuoteMeta(g.prefix) + ".*" + m[2] + flags + wholly("^"+m[3])}, some
 	}
 	if strings.Contains(strings.ReplaceAll(e.text, "[^", ""), "^") || len(g.prefix) > 200 {
-		return g, nil, uncertain
+		return g, uncertain
 	}
 	var begins []string
 	literal, _ := e.re().LiteralPrefix()
@@ -423,7 +423,7 @@ func (g region) behindPrefix(known *overlaps, e *expression) (part region, group
 		case !o.second:
 			begins = append(begins, before)
 		default:
-			return g, nil, uncertain
+			return g, uncertain
 		}
 	}
 	lead := regexp.QuoteMeta(g.prefix) + ".*"
@@ -433,7 +433,7 @@ func (g region) behindPrefix(known *overlaps, e *expression) (part region, group
 	if len(begins) > 0 {
 		lead = "(?:" + strings.Join(append(begins, lead), "|") + ")"
 	}
-	return region{whole: lead + e.anchored()}, nil, some
+	return region{whole: lead + e.anchored()}, some
 }
 
 // withoutGroups makes the groups of an expression such that they have no numbers.
