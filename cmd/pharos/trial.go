@@ -14,18 +14,19 @@ import (
 
 // trialView is a configuration that runs for a limited time, or did.
 type trialView struct {
-	ID      string       `json:"id,omitempty"`
-	State   string       `json:"state,omitempty"` // running, kept or taken_back
-	Version uint64       `json:"version"`
-	By      string       `json:"by,omitempty"`
-	Comment string       `json:"comment,omitempty"`
-	Canary  string       `json:"canary,omitempty"` // none: all nodes run it
-	Began   *time.Time   `json:"began,omitempty"`
-	Ends    *time.Time   `json:"ends,omitempty"`
-	EndedBy string       `json:"ended_by,omitempty"`
-	Reason  string       `json:"reason,omitempty"`
-	Figures []figureView `json:"figures,omitempty"`
-	Changes []changeView `json:"changes,omitempty"`
+	ID      string        `json:"id,omitempty"`
+	State   string        `json:"state,omitempty"` // running, kept or taken_back
+	Version uint64        `json:"version"`
+	By      string        `json:"by,omitempty"`
+	Comment string        `json:"comment,omitempty"`
+	Canary  string        `json:"canary,omitempty"` // none: all nodes run it
+	Began   *time.Time    `json:"began,omitempty"`
+	Ends    *time.Time    `json:"ends,omitempty"`
+	EndedBy string        `json:"ended_by,omitempty"`
+	Reason  string        `json:"reason,omitempty"`
+	Figures []figureView  `json:"figures,omitempty"`
+	Unasked []unaskedView `json:"unasked,omitempty"` // The figures lack these nodes.
+	Changes []changeView  `json:"changes,omitempty"`
 }
 
 type figureView struct {
@@ -97,14 +98,14 @@ func (t *trialView) sentence() string {
 func (t *trialView) table(w io.Writer) {
 	fmt.Fprintln(w, t.sentence()+".")
 	changeLines(w, t.Changes)
-	if len(t.Figures) == 0 {
-		return
+	if len(t.Figures) > 0 {
+		row(w, "TRAFFIC OF", "ON", "REQUESTS", "ERRORS", "MEDIAN", "95 % WITHIN", "SERVERS")
 	}
-	row(w, "TRAFFIC OF", "ON", "REQUESTS", "ERRORS", "MEDIAN", "95 % WITHIN", "SERVERS")
 	for _, f := range t.Figures {
 		f.Canary.row(w, f.Kind+" "+f.Name, t.Canary)
 		f.Others.row(w, f.Kind+" "+f.Name, "the others")
 	}
+	uncounted(w, t.Unasked)
 }
 
 // percent writes a share with two digits, and all of them before the point.
@@ -161,7 +162,7 @@ func askTrial(ctx context.Context, client *api.Client) (*trialView, error) {
 	answer, err := client.GetTrial(ctx, &pharosv1.GetTrialRequest{})
 	view := trialViewOf(answer.GetTrial())
 	if view != nil {
-		view.Changes = changeViews(answer.GetChanges())
+		view.Changes, view.Unasked = changeViews(answer.GetChanges()), unaskedOf(answer.GetUnasked())
 	}
 	return view, err
 }

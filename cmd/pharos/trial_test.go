@@ -35,7 +35,7 @@ func (c *control) GetTrial(ctx context.Context, _ *pharosv1.GetTrialRequest) (*p
 			{Kind: "listener", Name: "http", Canary: measure(400, 130, 0), Others: measure(820, 1, 0)},
 			{Kind: "pool", Name: "app", Canary: measure(270, 0, 1), Others: measure(820, 0, 2)},
 		},
-	}}, nil
+	}, Unasked: []*pharosv1.Unasked{{Node: "n3", Reason: "it did not answer in time"}}}, nil
 }
 
 func (c *control) BeginTrial(_ context.Context, r *pharosv1.BeginTrialRequest) (*pharosv1.BeginTrialResponse, error) {

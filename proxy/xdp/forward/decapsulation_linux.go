@@ -120,11 +120,15 @@ func (d *Decapsulation) Run(ctx context.Context) error {
 	ticker := time.NewTicker(tickInterval)
 	defer ticker.Stop()
 	var told string
+	var drops dropWarnings
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-ticker.C: // an interface may have been created again
+		case at := <-ticker.C: // an interface may have been created again
+			if counts, err := d.Counts(); err == nil {
+				drops.warn(d.logger, counts, at)
+			}
 			var now []string
 			if now, err = decapPlace.Keep(on, d.config.Interfaces, objects.Decapsulate.FD(), id); err == nil {
 				on, told = now, ""
@@ -133,6 +137,28 @@ func (d *Decapsulation) Run(ctx context.Context) error {
 				d.logger.Warn("decapsulation does not work on all interfaces", "error", err)
 			}
 		}
+	}
+}
+
+// dropWarnings logs the packets that the program drops. Nothing else shows that a new node is missing in the
+// configuration, since the health checks of that node do not use the tunnel.
+type dropWarnings struct {
+	logged DecapsulationCounts
+	next   time.Time // Nothing is logged before this time.
+}
+
+// warn logs the drops since the last warning, at most once a minute.
+func (w *dropWarnings) warn(logger *slog.Logger, counts DecapsulationCounts, now time.Time) {
+	strangers, failed := counts.Strangers-w.logged.Strangers, counts.Failed-w.logged.Failed
+	if strangers+failed == 0 || now.Before(w.next) {
+		return
+	}
+	w.logged, w.next = counts, now.Add(time.Minute)
+	if strangers > 0 {
+		logger.Warn("packets of the tunnel were dropped because their sender or their destination is unknown: check that --from has all nodes, and --vip all VIPs", "packets", strangers)
+	}
+	if failed > 0 {
+		logger.Warn("packets of the tunnel were dropped because the kernel could not unpack them", "packets", failed)
 	}
 }
 
