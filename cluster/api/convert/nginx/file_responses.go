@@ -23,6 +23,23 @@ const varies = "\x00"
 
 // fileHeaders adds the fields of add_header and expires to files, and reports how Pharos serves them differently.
 func (s *site) fileHeaders(at *scope, p place, f *registry.Files) {
+	s.loseByType(at)
+	s.fixedFileHeaders(at, p, f)
+}
+
+// ownFileHeaders is like fileHeaders, for the files of the block that makes the route. It returns the rules for the
+// fields that depend on the media type.
+func (s *site) ownFileHeaders(at *scope, p place, f *registry.Files) (rules []registry.ResponseRule) {
+	if p.files != nil || p.scripts != nil {
+		s.fileHeaders(at, p, f)
+		return nil
+	}
+	p, rules = s.responseMaps(at, p, true)
+	s.fixedFileHeaders(at, p, f)
+	return rules
+}
+
+func (s *site) fixedFileHeaders(at *scope, p place, f *registry.Files) {
 	if s.varying == nil {
 		s.varying, s.ownerOf = map[[2]string]*scope{}, map[*registry.Files]*scope{}
 	}

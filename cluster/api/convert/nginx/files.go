@@ -141,9 +141,12 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 		s.Say(d, convert.Converted, "")
 	}
 	r.Files = f
-	s.fileHeaders(at, p, f)
+	byType := s.ownFileHeaders(at, p, f)
 	s.checkOtherPaths(at, p, f)
-	s.substituteInFiles(at, p, &r)
+	if s.substituteInFiles(at, p, &r); len(byType) > 0 {
+		r.Rewrite = cmp.Or(r.Rewrite, &registry.Rewrite{})
+		r.Rewrite.ResponseRules = byType
+	}
 	s.checkSubstitution(s.ownerOf[p.files], at)
 	s.responseHeaders(at, p, 404, func(name, value string) { s.addToFailures(at, &r, name, value) })
 	if f.Fallback != "" && d == root {
@@ -151,6 +154,7 @@ func (s *site) files(at *scope, p place, fallback string, asks bool) {
 		l := s.server.find(f.Fallback)
 		if s.checkSubstitution(at, l.scope); l.Directive != at.Directive && len(l.All(fieldNames...))+len(at.All(fieldNames...)) > 0 {
 			var other registry.Files
+			s.loseByType(at) // The rules would also apply to the fallback.
 			s.fileHeaders(l.scope, p, &other)
 			s.checkSecondType(l.scope, f, &other)
 			if f.FallbackHeaders = other.Headers; len(other.Headers) == 0 && len(f.Headers) > 0 {

@@ -32,7 +32,7 @@ func (s *site) pass(at *scope, p place, d *directive.Directive, asks bool) {
 	url := d.Arg(1)
 	p = p.comesFrom(d)
 	s.Say(d, convert.Converted, "")
-	p, byResponse := s.responseMaps(at, p)
+	p, byResponse := s.responseMaps(at, p, false)
 	if name := s.mapped(at, p, url); name != "" {
 		s.byMap(p, s.maps["$"+name], name, func(p place) { s.pass(at, p, d, asks) })
 		return

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -12,7 +13,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// This file turns maps on a field of the server's response into response rules, such as a map of media types for expires.
+// This file turns maps on a field of the response into response rules, such as a map of media types for expires.
 
 var responseField = convert.Pattern(`^\$(?:sent_http_(content_type)|upstream_http_(\w+))$`)
 
@@ -43,25 +44,47 @@ func (c *converter) findResponseMaps(block *directive.Directive) {
 	look(block)
 }
 
+// mappedField returns the field that an expires or an add_header sets, and its value.
+func mappedField(d *directive.Directive) (name, variable string) {
+	if d.Name() == "expires" {
+		return "Cache-Control", d.Arg(1)
+	}
+	return d.Arg(1), d.Arg(2)
+}
+
+// isByType reports whether a variable is set by a map on the media type that the client gets.
+func (s *site) isByType(variable string) bool {
+	return s.ofResponses[variable] != "" && s.maps[variable].Arg(1) == "$sent_http_content_type"
+}
+
+// loseByType reports the directives of a block that use such a map, for files that get no rules from it.
+func (s *site) loseByType(at *scope) {
+	if len(s.ofResponses) == 0 {
+		return
+	}
+	for _, d := range slices.Concat(at.list("expires"), at.list("add_header")) {
+		if _, variable := mappedField(d); s.isByType(variable) {
+			s.Say(d, convert.Lost, "the map does not apply to files that share a route with servers, or with the files of another location: write its entries as rewrite.response_rules")
+		}
+	}
+}
+
 // responseMaps returns the rules for the maps that a block uses, and a place in which their variables are empty, so that
-// nothing else converts them.
-func (s *site) responseMaps(at *scope, p place) (place, []registry.ResponseRule) {
+// nothing else converts them. ofFiles says that the responses are files, which have no field of a server.
+func (s *site) responseMaps(at *scope, p place, ofFiles bool) (place, []registry.ResponseRule) {
 	if len(s.ofResponses) == 0 {
 		return p, nil
 	}
 	var all []registry.ResponseRule
 	empty, added := map[string]string{}, at.list("add_header")
 	for _, d := range slices.Concat(at.list("expires"), added) {
-		name, variable := d.Arg(1), d.Arg(2)
-		if d.Name() == "expires" {
-			name, variable = "Cache-Control", d.Arg(1)
-		}
+		name, variable := mappedField(d)
 		source, m := s.ofResponses[variable], s.maps[variable]
-		if source == "" {
+		if source == "" || ofFiles && !s.isByType(variable) {
 			continue
 		}
 		s.draft.Spend(d.At, len(added)+costOfMatching*len(m.Block))
-		rules, ok := rulesOfMap(m, d, source, name)
+		rules, ok := rulesOfMap(m, d, source, name, ofFiles)
 		// A rule sees and replaces what earlier ones have added, while a map reads only the server's field.
 		interferes := strings.EqualFold(name, source) && len(rules) > 1 || slices.ContainsFunc(added, func(other *directive.Directive) bool {
 			return other != d && listsName([]string{name, source}, other.Arg(1))
@@ -83,12 +106,13 @@ func (s *site) responseMaps(at *scope, p place) (place, []registry.ResponseRule)
 }
 
 // byMapForOwnResponses is like byMap. A map on the response gets its value for the responses that nginx makes itself, if that
-// is known. These have no field of a server, and in a location that only proxies, they are error pages and redirects in HTML.
+// is known. These have no field of a server. Apart from files, which get rules, they are usually error pages and redirects in HTML.
 func (s *site) byMapForOwnResponses(at *scope, p place, name string, each func(place)) {
 	m := s.maps["$"+name]
 	source, value, known := strings.TrimPrefix(m.Arg(1), "$"), "", s.ofResponses["$"+name] != ""
 	if source == "sent_http_content_type" {
-		value, known = "text/html", known && at.own("proxy_pass") != nil && len(at.All("try_files", "return")) == 0 && p.fileTest == nil
+		onlyPages := !slices.ContainsFunc(at.All("return"), func(d *directive.Directive) bool { return !isPage(d) })
+		value, known = "text/html", known && onlyPages && p.fileTest == nil && (!hasContent(at) || at.own("proxy_pass") != nil && at.own("try_files") == nil)
 	}
 	if !known {
 		s.byMap(p, m, name, each)
@@ -98,11 +122,86 @@ func (s *site) byMapForOwnResponses(at *scope, p place, name string, each func(p
 	s.byMap(p.with(map[string]string{source: value}), m, name, func(p place) { each(p.with(map[string]string{source: unknown})) })
 }
 
+// isPage reports whether nginx answers a return with its own page in HTML.
+func isPage(d *directive.Directive) bool {
+	status, err := strconv.Atoi(d.Arg(1))
+	return err != nil || status >= 400 && len(d.Words) == 2 || slices.Contains([]int{301, 302, 303, 307, 308}, status)
+}
+
+// choice is an entry of a map on a field of the response.
+type choice struct {
+	matches *expression // nil: the entry is for a missing or empty field
+	text    string      // This is the whole field, if the entry is not a regex.
+	value   string
+}
+
+// meets reports whether a field can match both entries. Most entries are texts, which need no exception for each other.
+func (c choice) meets(other choice) bool {
+	if c.text == "" {
+		c, other = other, c
+	}
+	if c.text == "" || other.text != "" {
+		return c.text == "" || strings.EqualFold(c.text, other.text)
+	}
+	// A text matches in any letter case. With own flags or a negated class, the regex might match only another spelling.
+	e, err := newExpression(other.matches.written, true)
+	return err != nil || strings.Contains(e.text, "(?") || strings.Contains(e.text, "[^") || e.re().MatchString(c.text)
+}
+
+// choicesOf returns the entries of such a map in the order in which they apply, and its default.
+func choicesOf(m *directive.Directive) (all []choice, otherwise string, ok bool) {
+	for _, entry := range inOrderOfEntries(m) {
+		switch operator, text := comparison(m, entry); {
+		case entry.Name() == "hostnames" || len(all) > allowed.ResponseRules:
+			return nil, "", false
+		case entry.Name() == "volatile" || entry.Name() == "include":
+		case entry.Name() == "default":
+			otherwise = entry.Arg(1)
+		case operator == "=" && text == "":
+			all = append(all, choice{value: entry.Arg(1)})
+		default:
+			c := choice{value: entry.Arg(1)}
+			if operator == "=" {
+				c.text, operator, text = text, "~*", "^"+regexp.QuoteMeta(text)+"$"
+			}
+			e, err := newExpression(text, operator == "~*")
+			if err != nil || e.re().MatchString("") { // nginx tries no regex on an empty text.
+				return nil, "", false
+			}
+			c.matches = e
+			all = append(all, c)
+		}
+	}
+	return all, otherwise, true
+}
+
+// withRenamedTypes puts entries first for the media types of files that Pharos names differently, if the map tells the names apart.
+func withRenamedTypes(all []choice, otherwise string) []choice {
+	valueOf := func(kind string) string {
+		if i := slices.IndexFunc(all, func(c choice) bool { return c.matches != nil && c.matches.re().MatchString(kind) }); i >= 0 {
+			return all[i].value
+		}
+		return otherwise
+	}
+	var first []choice
+	for _, kind := range renamedTypes {
+		if value := valueOf(kind.old); value != valueOf(kind.own) {
+			e, _ := newExpression("^"+regexp.QuoteMeta(kind.own)+"$", false) // A quoted text is a valid expression.
+			first = append(first, choice{e, kind.own, value})
+		}
+	}
+	return append(first, all...)
+}
+
 // rulesOfMap returns a rule for each value that a map on the field source gives to the field name of a directive.
-func rulesOfMap(m, d *directive.Directive, source, name string) (rules []registry.ResponseRule, ok bool) {
-	ok = isField(source, "")
+// ofFiles says that the rules are for the media types that Pharos gives to files.
+func rulesOfMap(m, d *directive.Directive, source, name string, ofFiles bool) (rules []registry.ResponseRule, ok bool) {
+	choices, otherwise, ok := choicesOf(m)
+	if ok = ok && isField(source, ""); ofFiles {
+		choices = withRenamedTypes(choices, otherwise)
+	}
 	add := func(value string, headers, unless []registry.Condition) {
-		rule := registry.ResponseRule{Status: statusesFor(d), Headers: slices.Clone(headers), Unless: slices.Clone(unless)}
+		rule := registry.ResponseRule{Status: statusesFor(d), Headers: slices.Clone(headers), Unless: fewerConditions(unless)}
 		to, valid := &rule.Add, !strings.Contains(value, "$")
 		if d.Name() == "expires" {
 			to = &rule.Set
@@ -110,35 +209,51 @@ func rulesOfMap(m, d *directive.Directive, source, name string) (rules []registr
 		}
 		if ok = ok && valid && isField(name, value); value != "" {
 			set(to, name, value)
-			rules, ok = append(rules, rule), ok && len(unless) <= allowed.Conditions
+			rules, ok = append(rules, rule), ok && len(rule.Unless) <= allowed.Conditions
 		}
 	}
 	filled := []registry.Condition{{Name: source, Regex: ".+"}}
-	var earlier, forDefault []registry.Condition
-	otherwise := ""
-	for _, entry := range inOrderOfEntries(m) {
-		switch operator, text := comparison(m, entry); {
-		case !ok || entry.Name() == "hostnames" || len(earlier) > allowed.Conditions:
-			return nil, false
-		case entry.Name() == "volatile" || entry.Name() == "include":
-		case entry.Name() == "default":
-			otherwise = entry.Arg(1)
-		case operator == "=" && text == "":
-			add(entry.Arg(1), nil, filled)
+	var earlier []choice
+	var conditions, forDefault []registry.Condition // conditions has one item for each of earlier.
+	for _, c := range choices {
+		if c.matches == nil {
+			add(c.value, nil, filled)
 			forDefault = filled
-		default:
-			if operator == "=" {
-				operator, text = "~*", "^"+regexp.QuoteMeta(text)+"$"
+			continue
+		}
+		matches := registry.Condition{Name: source, Regex: c.matches.whole}
+		if ofFiles && !strings.HasSuffix(matches.Regex, ".*") { // nginx adds the character set after it has read the map.
+			matches.Regex = "(?:" + matches.Regex + ")(?:; charset=utf-8)?"
+		}
+		ok = ok && len(matches.Regex) <= registry.MaxPattern
+		var unless []registry.Condition
+		for i, before := range earlier {
+			// It does no harm if two rules set the same value, but they must not add it twice.
+			if (before.value != c.value || d.Name() != "expires") && before.meets(c) {
+				unless = append(unless, conditions[i])
 			}
-			e, err := newExpression(text, operator == "~*")
-			if err != nil || len(e.whole) > registry.MaxPattern || e.re().MatchString("") { // nginx tries no regex on an empty text.
-				return nil, false
-			}
-			matches := registry.Condition{Name: source, Regex: e.whole}
-			add(entry.Arg(1), []registry.Condition{matches}, earlier)
-			earlier = append(earlier, matches)
+		}
+		add(c.value, []registry.Condition{matches}, unless)
+		earlier, conditions = append(earlier, c), append(conditions, matches)
+	}
+	add(otherwise, forDefault, conditions)
+	return rules, ok
+}
+
+// fewerConditions returns a copy of a rule's list unless, whose conditions are on one field. If the list is too long for a
+// rule, it joins the regexes.
+func fewerConditions(unless []registry.Condition) []registry.Condition {
+	if len(unless) <= allowed.Conditions {
+		return slices.Clone(unless)
+	}
+	var joined []registry.Condition
+	for _, c := range unless {
+		c.Regex = "(?:" + c.Regex + ")"
+		if last := len(joined) - 1; last >= 0 && len(joined[last].Regex)+len(c.Regex) < registry.MaxPattern {
+			joined[last].Regex += "|" + c.Regex
+		} else {
+			joined = append(joined, c)
 		}
 	}
-	add(otherwise, forDefault, earlier)
-	return rules, ok
+	return joined
 }

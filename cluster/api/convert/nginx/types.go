@@ -66,11 +66,14 @@ var builtIn = map[string]string{
 	"application/zip": "zip", "application/gzip": "gz", "application/x-gzip": "gz", "video/mp4": "mp4", "video/webm": "webm", "audio/mpeg": "mp3", "audio/ogg": "ogg",
 }
 
+// renamedTypes has the media types of files that have another name in Pharos than in the list that comes with nginx.
+var renamedTypes = []struct{ old, own string }{{"application/javascript", "text/javascript"}, {"text/xml", "application/xml"}, {"image/x-icon", "image/vnd.microsoft.icon"}}
+
 // withTypesOfFiles adds Pharos' own names of these media types. Otherwise it would not compress a file such as app.js.
 func withTypesOfFiles(kinds []string) []string {
-	for _, pair := range [][2]string{{"application/javascript", "text/javascript"}, {"text/xml", "application/xml"}, {"image/x-icon", "image/vnd.microsoft.icon"}} {
-		if slices.Contains(kinds, pair[0]) && !slices.Contains(kinds, pair[1]) && len(kinds) < allowed.CompressedTypes {
-			kinds = append(kinds, pair[1])
+	for _, kind := range renamedTypes {
+		if slices.Contains(kinds, kind.old) && !slices.Contains(kinds, kind.own) && len(kinds) < allowed.CompressedTypes {
+			kinds = append(kinds, kind.own)
 		}
 	}
 	return kinds
