@@ -106,6 +106,9 @@ func (l *Listener) expectHops(from arrival) {
 
 // dropsFields reports whether servers miss fields of the first listener, because the second one does not trust it.
 func (h *hopper) dropsFields(o hop, vip netip.Addr) bool {
+	if len(o.to.AllPools()) == 0 { // It answers all requests itself.
+		return false
+	}
 	if !o.from.Protocol.HTTP() || !o.to.Protocol.HTTP() {
 		return o.to.Protocol.HTTP() && h.afterHTTP[o.from] && !registry.Covers(o.to.TrustedSources, vip)
 	}

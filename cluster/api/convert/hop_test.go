@@ -41,6 +41,7 @@ func TestServersThatAreListenersOfTheSameFile(t *testing.T) {
 		{"PROXY names the client", chain("tcp", "127.0.0.1:81 send-proxy", "127.0.0.1:81 accept-proxy") + office, hop + `|accept_proxy: ["203.0.113.1/32"]`, ""},
 		{"a rule for loopback", chain("tcp", "127.0.0.1:81", ":81") + "http-request deny if { src 127.0.0.1 }\n", `sources: ["127.0.0.1/32", "203.0.113.1/32"]`, ""},
 		{"trust would change a rule", chain("http", "127.0.0.1:81", ":81") + "http-request deny unless { src 10.0.0.0/8 }\n", hop + "|!trusted_sources", "does not trust"},
+		{"no server needs the fields", strings.Replace(chain("http", "127.0.0.1:81", ":81"), "server a 192.0.2.1:80", "http-request deny unless { src 10.0.0.0/8 }", 1), hop, ""},
 		{"a check of the port", chain("http", "127.0.0.1:81 check\nserver b 192.0.2.2:80 check", ":81"), hop + "|unchecked: true", ""},
 		{"a check that chooses", chain("http", "127.0.0.1:81 check\nserver b 192.0.2.2:80 check\noption httpchk", ":81"), hop, "no health check"},
 		{"a loop", chain("http", "127.0.0.1:81", ":81") + "server back 127.0.0.1:80\n", hop + `|"127.0.0.1:80"`, "makes no loops"},

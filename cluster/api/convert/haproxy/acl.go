@@ -242,7 +242,7 @@ func (c *converter) test(s *section, words []string) (*formula, error) {
 	if e.measure != "" && len(e.others) == 1 {
 		e.others, with.way = nil, cmp.Or(with.way, e.measure)
 		if with.way != e.measure {
-			return nil, unable(fmt.Sprintf("%s cannot be compared with -m %s", all[0].name, with.way))
+			return c.testFiltered(s, words[0], with, unable(fmt.Sprintf("%s cannot be compared with -m %s", all[0].name, with.way)))
 		}
 	}
 	switch {

@@ -199,7 +199,11 @@ func (b *builder) run(rules []*rule) {
 				denied = append(denied, a.key)
 				continue
 			}
-			for _, part := range when.alternatives() {
+			parts := when.alternatives()
+			if r.does.change == nil && r.does.asks == nil && !mentions(when, user) {
+				parts = when.spread(b.known)
+			}
+			for _, part := range parts {
 				if needed := part.needed(b.known); len(needed) > 0 {
 					if r.does.to != nil && slices.ContainsFunc(needed, asksForTunnel) {
 						b.c.account.Say(r.line, convert.Lost, "Pharos refuses CONNECT, since it is not a forward proxy: use a tcp listener for those clients")
@@ -435,7 +439,7 @@ func (c *converter) routes(s *section, l *convert.Listener, at bind) {
 			c: c, frontend: s, l: l, bind: at, assumed: map[string]bool{}, names: convert.Names{}, leading: map[*section][]int{},
 			deepest: deepest, guards: guards, sieves: map[aspect]*convert.Sieve[*rule]{},
 		}
-		b.run(rules)
+		b.run(b.withHealthAsConditions(rules))
 	}
 	if try(8, allAnswers); b.full && b.combined > 0 {
 		c.account.Say(b.firstCombined, convert.Converted, oneValueNote)

@@ -1,9 +1,22 @@
 package haproxy
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+)
 
 // withSpares is a frontend for TCP with a backend far for the time in which near has no server. The servers of far follow it.
 const withSpares = "frontend t\nmode tcp\nbind :81\nuse_backend far if { nbsrv(near) eq 0 }\ndefault_backend near\nbackend near\nmode tcp\nserver n 192.0.2.7:80\nbackend far\nmode tcp\n"
+
+// listByHealth returns twelve rules that choose a backend while it works, each with a condition that has its number.
+func listByHealth(condition string) string {
+	var rules, backends string
+	for i := range 12 {
+		rules += fmt.Sprintf("use_backend a%[1]d if { nbsrv(a%[1]d) gt 0 } { %[2]s }\n", i, fmt.Sprintf(condition, i))
+		backends += fmt.Sprintf("backend a%[1]d\nserver s 192.0.2.1%[1]d:80\n", i)
+	}
+	return rules + backends
+}
 
 func TestConditionsOnServersAndOnChance(t *testing.T) {
 	const short = "{pool: rest, servers: 1, not: true}"
@@ -24,6 +37,8 @@ func TestConditionsOnServersAndOnChance(t *testing.T) {
 		{name: "a field for that time", rules: "http-request set-header A b if { nbsrv(a) lt 2 }", has: "{pool: a, servers: 2, not: true}"},
 		{name: "another path for the spare", rules: "use_backend own if { nbsrv(rest) eq 0 }\nbackend own\nhttp-request set-path /sorry\nserver s 192.0.2.8:80", has: short},
 		{name: "a spare for the spare", rules: "use_backend a if { nbsrv(a) gt 0 }\nuse_backend b if { nbsrv(b) gt 0 }", has: "below: true, spare_pool: a}\n          - {pool: b, servers: 1, spare_pool: rest}"},
+		{name: "a long list for overlapping requests", rules: listByHealth("url_sub a%d"), has: "when: [{pool: a11, servers: 1}], pool: a11}"},
+		{name: "a long list for separate hosts", rules: listByHealth("hdr(host) a%d"), has: "needs: [{pool: a6, servers: 1, spare_pool: rest}]"},
 		{name: "a share with its own path", rules: "use_backend own if { rand(2) 0 }\nbackend own\nhttp-request set-path /b\nserver s 192.0.2.8:80", lost: "cannot apply different rules to each pool"},
 		{name: "a share", rules: "use_backend a if { rand(100) lt 10 }", has: "split: [{pool: a, weight: 1}, {pool: rest, weight: 9}]"},
 		{name: "each rule draws", rules: "acl half rand(2) eq 0\nuse_backend a if half\nuse_backend b if half", has: "{pool: a, weight: 2}, {pool: b, weight: 1}, {pool: rest, weight: 1}"},

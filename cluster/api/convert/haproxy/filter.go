@@ -171,7 +171,7 @@ func hasFilters(text string) bool {
 
 // oneValued finds the samples that have one value. For the others, an ACL tries each value, which a variable cannot do. The
 // groups are the path, the host, and the name of another header field.
-var oneValued = convert.Pattern(`^(?:(path)|(?:req\.)?f?hdr\(((?i:host))\)|(?:req\.)?hdr\(([^,()]+),-?[1-9]\d*\)|method|src)(?:,|$)`)
+var oneValued = convert.Pattern(`^(?:(path)|(?:req\.)?f?hdr\(((?i:host))\)|(?:req\.)?hdr(?:_ip)?\(([^,()]+),-?[1-9]\d*\)|method|src)(?:,|$)`)
 
 // anyValued finds a header field without a position, of which a variable takes one value. The group is the name.
 var anyValued = convert.Pattern(`^(?:req\.)?hdr\(([^,()]+)\),`)

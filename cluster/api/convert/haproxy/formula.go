@@ -35,6 +35,7 @@ type atom struct {
 	texts   []text           // One of them must match. If it is nil, the part only has to be present.
 	nets    []netip.Prefix   // The subjects client and destination are compared with these networks.
 	limit   *rate            // It is set for the subject over.
+	pool    *registry.When   // It is set for the subject poolHealth.
 	compare registry.Compare // It says which values count if there are several.
 	early   bool             // It is about the request as it came, whatever rules have changed since.
 	key     string           // Equal atoms have the same key.
@@ -303,6 +304,35 @@ func (f *formula) alternatives() []*formula {
 		return f.parts
 	}
 	return []*formula{f}
+}
+
+// mostSpread limits the result of spread for one alternative.
+const mostSpread = 16
+
+// spread is like alternatives, but also multiplies out "a and (b or c)". Otherwise, the builder would make all later routes once
+// more for the requests that meet a, which doubles them with each rule of a list.
+func (f *formula) spread(known func(*atom) truth) (all []*formula) {
+	for _, one := range f.alternatives() {
+		ways := []*formula{one}
+		if one.op == and && slices.ContainsFunc(one.parts, func(p *formula) bool { return p.op == or }) {
+			ways = []*formula{{op: and}}
+			for _, p := range one.parts {
+				choices := []*formula{p}
+				if v, _ := p.value(known); v == open && p.op == or && len(ways)*len(p.parts) <= mostSpread && p.inverted(known) == nil {
+					choices = slices.DeleteFunc(slices.Clone(p.parts), func(q *formula) bool { return len(q.needed(known)) == 0 })
+				}
+				var next []*formula
+				for _, way := range ways {
+					for _, choice := range choices {
+						next = append(next, &formula{op: and, parts: append(slices.Clip(way.parts), choice)})
+					}
+				}
+				ways = next
+			}
+		}
+		all = append(all, ways...)
+	}
+	return all
 }
 
 // needed returns atoms that must hold for the formula to hold, and of which that is not known yet.

@@ -154,10 +154,14 @@ func (c *converter) limitOpenings(l *convert.Listener, line *directive.Directive
 		l.ClientLimit = &registry.ClientLimit{Exempt: exempt, IPv6Prefix: r.ipv6Prefix}
 	}
 	to := l.ClientLimit
-	if !slices.Equal(to.Exempt, exempt) || to.IPv6Prefix != r.ipv6Prefix || to.ConnectionRate > 0 && (to.ConnectionRate != r.perSecond || to.ConnectionBurst != r.burst) {
+	switch {
+	case !slices.Equal(to.Exempt, exempt) || to.IPv6Prefix != r.ipv6Prefix:
+		return other
+	case to.ConnectionRate == 0 || r.perSecond <= to.ConnectionRate && r.burst <= to.ConnectionBurst: // The stricter of two limits decides.
+		to.ConnectionRate, to.ConnectionBurst = r.perSecond, r.burst
+	case r.perSecond < to.ConnectionRate || r.burst < to.ConnectionBurst:
 		return other
 	}
-	to.ConnectionRate, to.ConnectionBurst = r.perSecond, r.burst
 	c.account.Say(line, convert.Converted, "Pharos closes the new connections of clients that exceed the limit; their existing connections stay open")
 	return nil
 }

@@ -163,7 +163,7 @@ func ReadAll(draft *convert.Draft, files []convert.Source) (err error) {
 			}
 		}
 	}
-	for _, change := range []func(){c.hideTokenSources, c.dropMisplaced, c.findDispatches, c.respell, c.orderOldRules, c.sharePorts, c.findBans} {
+	for _, change := range []func(){c.hideTokenSources, c.dropMisplaced, c.findDispatches, c.findHealthModes, c.findEmptyPages, c.respell, c.orderOldRules, c.sharePorts, c.findBans} {
 		change()
 		c.forgetSearches()
 	}

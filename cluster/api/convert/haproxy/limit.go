@@ -149,6 +149,11 @@ func (c *converter) exceeds(s *section, e sample, values []string) (*formula, er
 		c.account.Say(table.last("stick-table"), convert.Converted, "the table does not store "+counter+", so HAProxy limits no client by it: if you want a limit, set client_limit")
 		return &formula{op: never}, nil
 	}
+	if counter == "sess_rate" && !c.anyLine("tracked connections", func(d *directive.Directive) bool { return onConnection(d) && tracking(d) != nil }) {
+		c.account.Say(table.last("stick-table"), convert.Converted, "sess_rate counts only the clients that tcp-request connection or session tracks, so HAProxy limits no client by it: "+
+			"if you want a limit, set client_limit.connection_rate")
+		return &formula{op: never}, nil
+	}
 	window, err := duration(stored[i][2])
 	if err != nil || window <= 0 {
 		return nil, unable(fmt.Sprintf("%q is not a valid duration", stored[i][2]))

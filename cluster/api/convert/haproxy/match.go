@@ -90,6 +90,8 @@ func (c conditions) and(a *atom) (out conditions, never bool, err error) {
 		if never = c.known(a) == no; !slices.ContainsFunc(c.atoms, func(have *atom) bool { return have.key == a.key }) {
 			c.atoms = append(c.atoms[:len(c.atoms):len(c.atoms)], a)
 		}
+	case poolHealth:
+		c.atoms = append(slices.Clip(c.atoms), a)
 	case destination:
 		return c, false, unable(noDestination)
 	default:
@@ -187,6 +189,8 @@ func (c conditions) routes() []registry.Route {
 				if !slices.Contains(r.When, whenOf(one)) {
 					r.When = append(slices.Clip(r.When), whenOf(one))
 				}
+			case poolHealth:
+				r.When = append(slices.Clip(r.When), *a.pool)
 			case rawPath:
 				r.Raw = append(slices.Clip(r.Raw), registry.RawCondition{PathRegex: one.Regex + regexp.QuoteMeta(one.Value)})
 			case rawTarget:

@@ -123,3 +123,17 @@ func fewerThan(backend string, values []string) (*formula, error) {
 	}
 	return f, nil
 }
+
+// findHealthModes respells the sections of HAProxy 2.2 and older that have mode health and option httpchk. These answer each
+// client with the status 200.
+func (c *converter) findHealthModes() {
+	for _, s := range c.sections {
+		if s.kind != "listen" && s.kind != "frontend" || !slices.ContainsFunc(s.own, func(d *directive.Directive) bool { return begins(d, "mode", "health") }) {
+			continue
+		}
+		if mode, check := s.last("mode"), s.last("option", "httpchk"); mode.Arg(1) == "health" && slices.Contains(s.own, check) {
+			mode.Words, check.Words = []string{"mode", "http"}, []string{"http-request", "return", "status", "200"}
+			c.account.Say(mode, convert.Converted, "Pharos answers when it has read a request, while HAProxy answers as soon as a client connects")
+		}
+	}
+}

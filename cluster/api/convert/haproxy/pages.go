@@ -181,6 +181,20 @@ func (c *converter) pageOf(s *section, line *directive.Directive) (*registry.Err
 	return c.asPage(line, r), err
 }
 
+// findEmptyPages replaces the names of empty errorfiles with /dev/null, which means the same.
+func (c *converter) findEmptyPages() {
+	for _, s := range c.sections {
+		for _, line := range s.own {
+			if line.Words[0] != "errorfile" || len(line.Words) != 3 || isEmptyPage(line) {
+				continue
+			}
+			if data, _, err := c.file(line.Words[2]); err == nil && len(data) == 0 {
+				line.Words = []string{"errorfile", line.Words[1], "/dev/null"}
+			}
+		}
+	}
+}
+
 // isEmptyPage reports whether a line makes HAProxy close the connection in place of an answer.
 func isEmptyPage(line *directive.Directive) bool { return line != nil && line.Arg(2) == "/dev/null" }
 

@@ -224,8 +224,14 @@ func (o *settings) read(words []string) (lost string) {
 	return lost
 }
 
-// isAnySource reports whether the address of a source is one that the kernel chooses.
-func isAnySource(address string) bool { return strings.TrimSuffix(address, ":0") == "0.0.0.0" }
+// isAnySource reports whether the address of a source is one that the kernel chooses, from ports that include Linux's
+// default range.
+func isAnySource(address string) bool {
+	ip, ports, _ := strings.Cut(address, ":")
+	var low, high int
+	_, err := fmt.Sscanf(ports, "%d-%d", &low, &high)
+	return ip == "0.0.0.0" && (ports == "" || ports == "0" || err == nil && low <= 32768 && high >= 60999)
+}
 
 // findDispatches makes a server of each dispatch that is the only way of its section's clients. HAProxy ignores one
 // beside a balance.

@@ -42,10 +42,6 @@ listeners:
           - {name: accept, regex: ".*version=2.*", compare: any_item}
         pool: v2_write
         rewrite: {request_headers: {set: {X-Request-Start: "t=0"}}}
-      - name: v1
-        methods: [POST, PUT, PATCH, DELETE]
-        pool: v1
-        rewrite: {request_headers: {set: {X-Request-Start: "t=0"}}}
       - name: v2_read
         path_regex: "(?s)/v2/.*"
         pool: v2_read
@@ -60,7 +56,7 @@ listeners:
           - {name: accept, regex: ".*version=2.*", compare: any_item}
         pool: v2_read
         rewrite: {request_headers: {set: {X-Request-Start: "t=0"}}}
-      - {name: v1-2, pool: v1, rewrite: {request_headers: {set: {X-Request-Start: "t=0"}}}}
+      - {name: v1, pool: v1, rewrite: {request_headers: {set: {X-Request-Start: "t=0"}}}}
 pools:
   - name: legacy
     balance: round_robin
@@ -72,13 +68,13 @@ pools:
     timeouts: {connect: 5s, response: 30s}
     servers:
       - {name: c, address: "192.0.2.103:80", weight: 1}
-  - name: v1
-    balance: round_robin
-    timeouts: {connect: 5s, response: 30s}
-    servers:
-      - {name: a, address: "192.0.2.101:80", weight: 1}
   - name: v2_read
     balance: round_robin
     timeouts: {connect: 5s, response: 30s}
     servers:
       - {name: b, address: "192.0.2.102:80", weight: 1}
+  - name: v1
+    balance: round_robin
+    timeouts: {connect: 5s, response: 30s}
+    servers:
+      - {name: a, address: "192.0.2.101:80", weight: 1}
