@@ -41,6 +41,9 @@ func randomFile(seed uint64) (config, requests string) {
 	b.WriteString("defaults\n mode http\n timeout connect 5s\n timeout client 30s\n timeout server 30s\nfrontend f\n bind *:80\n")
 	for i, c := range conditionsOfHAProxy {
 		fmt.Fprintf(&b, " acl c%d %s\n", i, c)
+		if random.IntN(3) == 0 { // An ACL with several lines holds if one of them does.
+			fmt.Fprintf(&b, " acl c%d %s\n", i, pick(conditionsOfHAProxy...))
+		}
 	}
 	for range random.IntN(5) {
 		b.WriteString(" " + pick("http-request deny", "http-request deny deny_status 404", "http-request set-header X-S v", "http-request redirect location /to",
