@@ -306,7 +306,7 @@ func (f *formula) alternatives() []*formula {
 	return []*formula{f}
 }
 
-// mostSpread limits the result of spread for one alternative.
+// mostSpread limits how many parts spread makes of one alternative.
 const mostSpread = 16
 
 // spread is like alternatives, but also multiplies out "a and (b or c)". Otherwise, the builder would make all later routes once

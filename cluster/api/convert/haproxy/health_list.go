@@ -55,8 +55,8 @@ func (b *builder) overlapMuch(list []*rule) bool {
 	return overlapping > mostOverlapping
 }
 
-// healthAsConditions replaces the atoms on servers in a formula, and negates it if inverted is set. The new atoms are never
-// negated, since a route can ask for either state of a pool.
+// healthAsConditions replaces the atoms that count servers in a formula, and negates the formula if inverted is set. The new
+// atoms are never negated, since a route can ask for either state of a pool.
 func (b *builder) healthAsConditions(f *formula, inverted bool) *formula {
 	switch {
 	case !mentions(f, down, fewer) && inverted:

@@ -224,8 +224,7 @@ func (o *settings) read(words []string) (lost string) {
 	return lost
 }
 
-// isAnySource reports whether the address of a source is one that the kernel chooses, from ports that include Linux's
-// default range.
+// isAnySource reports whether a source lets the kernel choose the address, and allows all ports of Linux's default range.
 func isAnySource(address string) bool {
 	ip, ports, _ := strings.Cut(address, ":")
 	var low, high int

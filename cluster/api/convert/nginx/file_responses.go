@@ -39,6 +39,7 @@ func (s *site) ownFileHeaders(at *scope, p place, f *registry.Files) (rules []re
 	return rules
 }
 
+// fixedFileHeaders does the part that fileHeaders and ownFileHeaders have in common.
 func (s *site) fixedFileHeaders(at *scope, p place, f *registry.Files) {
 	if s.varying == nil {
 		s.varying, s.ownerOf = map[[2]string]*scope{}, map[*registry.Files]*scope{}

@@ -214,7 +214,7 @@ func rulesOfMap(m, d *directive.Directive, source, name string, ofFiles bool) (r
 	}
 	filled := []registry.Condition{{Name: source, Regex: ".+"}}
 	var earlier []choice
-	var conditions, forDefault []registry.Condition // conditions has one item for each of earlier.
+	var conditions, forDefault []registry.Condition // conditions[i] belongs to earlier[i].
 	for _, c := range choices {
 		if c.matches == nil {
 			add(c.value, nil, filled)
@@ -240,8 +240,8 @@ func rulesOfMap(m, d *directive.Directive, source, name string, ofFiles bool) (r
 	return rules, ok
 }
 
-// fewerConditions returns a copy of a rule's list unless, whose conditions are on one field. If the list is too long for a
-// rule, it joins the regexes.
+// fewerConditions returns a copy of the exceptions of a rule, which are all about one field. If there are too many for a
+// rule, it joins their regexes.
 func fewerConditions(unless []registry.Condition) []registry.Condition {
 	if len(unless) <= allowed.Conditions {
 		return slices.Clone(unless)
