@@ -74,7 +74,7 @@ func together(addresses []*pharosv1.ServerStatus) *pharosv1.ServerStatus {
 			one.Failures, one.LastCheck, one.LastReason, one.EjectedUntil = a.Failures, a.LastCheck, a.LastReason, a.EjectedUntil
 		}
 		one.Id, one.Created, one.Weight = a.Id, a.Created, a.Weight
-		one.Healthy = one.Healthy || a.Healthy
+		one.Healthy, one.Active = one.Healthy || a.Healthy, one.Active || a.Active
 		one.EffectiveWeight += a.EffectiveWeight
 		one.InFlight += a.InFlight
 		one.Connections += a.Connections

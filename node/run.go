@@ -192,6 +192,7 @@ func (n *Node) controlTasks() []task {
 		{"reserve on the disk", n.keepReserve},
 		{"registry", n.keepRegistry},
 		{"steering's members", n.followSteering},
+		{"active servers", (&activator{self: n.config.Name, cluster: n.store, proxy: n.proxy, view: n.reconciler.View, logger: n.logger}).Run},
 		{"shared keys", keeper{self: n.config.Name, cluster: n.store, secrets: n.identity, now: time.Now, logger: n.logger}.Run},
 	}
 }

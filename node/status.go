@@ -116,7 +116,7 @@ func describePool(p proxy.PoolStatus) *pharosv1.PoolStatus {
 	out := &pharosv1.PoolStatus{Name: p.Name, Healthy: int32(p.Healthy)}
 	for _, s := range p.Servers {
 		out.Servers = append(out.Servers, &pharosv1.ServerStatus{
-			Name: s.Name, Address: endpoint.String(s.Address), Weight: int32(s.Weight), Backup: s.Backup, Healthy: s.Healthy,
+			Name: s.Name, Address: endpoint.String(s.Address), Weight: int32(s.Weight), Backup: s.Backup, Active: s.Active, Healthy: s.Healthy,
 			Failures: int32(s.Failures), LastCheck: stamp(s.LastCheck), LastReason: s.LastReason,
 			InFlight: int64(s.InFlight), Connections: s.Connections,
 			Id: s.ID, State: s.State, Created: stamp(s.Created), EffectiveWeight: s.EffectiveWeight, EjectedUntil: stamp(s.EjectedUntil),

@@ -351,7 +351,7 @@ func (p *Proxy) applyPools(config []Pool, made parts) map[string]*servedPool {
 			delete(p.opts.Learned, c.Name) // a later pool with this name must not use these values
 		}
 		spec := pool.Spec{Checked: c.Check != nil, Health: c.Health, FailOpen: !c.FailClosed, AllBackups: c.AllBackups, Balance: c.Balance, Limits: c.Limits, First: made.first[c.Name]}
-		spec.CutBackups = c.Check != nil && c.Check.CutBackups
+		spec.CutBackups, spec.Active = c.Check != nil && c.Check.CutBackups, c.Active
 		spec.Servers = make([]pool.ServerSpec, 0, len(c.Servers))
 		for _, server := range c.Servers {
 			// Each server gets its own connection settings, even if they equal the pool's. Otherwise, if TLS

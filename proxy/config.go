@@ -250,6 +250,8 @@ type Pool struct {
 	FailClosed bool
 	// AllBackups spreads the work over all usable backups. Otherwise, the first one gets all of it.
 	AllBackups bool
+	// Active is the name of the server that the cluster has agreed on for balance.ActivePassive. It is empty if there is none yet.
+	Active string
 	// Persistence uses a cookie to send an HTTP client to the same server each time,
 	// as long as that server is healthy and not under maintenance. nil turns this
 	// off.
@@ -368,6 +370,7 @@ type ServerStatus struct {
 	Weight          int
 	EffectiveWeight float64 // Weight times the factors of the slow start and the agent; 0 while the server gets no new requests
 	Backup          bool
+	Active          bool      // It is the one server that this node uses with balance.ActivePassive.
 	State           string    // HEALTHY, UNHEALTHY, DRAINING or MAINTENANCE
 	Healthy         bool      // according to checks and requests, regardless of the operator's setting
 	Failures        int       // consecutive failed checks

@@ -99,6 +99,7 @@ func (s *servedPool) status(servers bool) PoolStatus {
 	ps.Sessions = SessionsStatus{Begun: n.Begun.Load(), Moved: n.Moved.Load(), Unusable: n.Unusable.Load()}
 	members := s.pool.Members()
 	ps.Size = len(members)
+	active, _ := s.pool.Active()
 	if servers {
 		ps.Servers = make([]ServerStatus, 0, len(members))
 	}
@@ -122,6 +123,7 @@ func (s *servedPool) status(servers bool) PoolStatus {
 			Weight:          m.Weight,
 			EffectiveWeight: m.Effective,
 			Backup:          m.Backup,
+			Active:          m.Name == active.Own,
 			State:           m.State.Status(h.Healthy),
 			Healthy:         h.Healthy,
 			Failures:        h.Failures,

@@ -97,6 +97,8 @@ func (s State) apply(c Command) (State, error) {
 		return s.deny(*c.Deny, c.By, at)
 	case c.Allow != nil:
 		return s.allow(*c.Allow)
+	case c.Activate != nil:
+		return s.activate(*c.Activate)
 	default:
 		return s.removeMember(*c.RemoveMember, at)
 	}
@@ -109,7 +111,7 @@ func (c Command) count() int {
 		c.ApplyConfig != nil, c.CreateToken != nil, c.UseToken != nil, c.PutMember != nil, c.RemoveMember != nil,
 		c.OperateServers != nil, c.PutKeys != nil, c.BeginDrill != nil, c.EndDrill != nil, c.RevokeOperator != nil,
 		c.ChangeConfig != nil, c.BeginTrial != nil, c.EndTrial != nil, c.BeginRotation != nil, c.StepRotation != nil, c.Reseal != nil, c.ChangeAPIToken != nil, c.PutACME != nil,
-		c.FollowRows != nil, c.AcceptRows != nil, c.Deny != nil, c.Allow != nil,
+		c.FollowRows != nil, c.AcceptRows != nil, c.Deny != nil, c.Allow != nil, c.Activate != nil,
 	} {
 		if set {
 			n++
@@ -155,6 +157,7 @@ func (s State) applyConfig(c ApplyConfig, ordered bool, at time.Time) (State, er
 	if !sameServers(s.Snapshot.Config, c.Config) {
 		s.Servers = serversOf(c.Config, s.Servers, c.Seed, at)
 	}
+	s.Active = activeIn(c.Config, s.Active)
 	if h := c.Config.History; h != nil && h.Versions != nil && *h.Versions == 0 {
 		s = s.forgetAPITokens(at) // the cluster goes back to the first release, which cannot read them
 	}

@@ -55,6 +55,8 @@ type Desired struct {
 	Rows map[string]Rows `json:"rows,omitempty"`
 	// Denied has the clients whose packets all nodes drop, by network.
 	Denied map[string]Denial `json:"denied,omitempty"`
+	// Active has the server that gets the work of each pool with balance active_passive, by pool.
+	Active map[string]string `json:"active,omitempty"`
 }
 
 // Member is a node that joined and has not been removed.
@@ -100,6 +102,7 @@ type Command struct {
 	AcceptRows     *AcceptRows     `json:"accept_rows,omitempty"`
 	Deny           *Deny           `json:"deny,omitempty"`
 	Allow          *Allow          `json:"allow,omitempty"`
+	Activate       *Activate       `json:"activate,omitempty"`
 
 	// OrderOfServers says that a configuration makes a new version even if only the order of its
 	// servers is new. Older builds make none then, and a replay of their entries must not make one

@@ -71,7 +71,17 @@ func fixture(t testing.TB, format int) State {
 	if s = fixture7(t, s); format == 7 {
 		return s
 	}
-	return fixture8(t, s)
+	if s = fixture8(t, s); format == 8 {
+		return s
+	}
+	return fixture9(t, s)
+}
+
+func fixture9(t testing.TB, s State) State {
+	t.Helper()
+	cfg := s.Snapshot.Config.Clone()
+	cfg.Pools[0].Balance = registry.BalanceActivePassive
+	return applied(t, s, Command{At: noon.Add(time.Minute), ApplyConfig: &ApplyConfig{Config: cfg}}, Command{At: noon.Add(time.Minute), Activate: &Activate{Pool: "p", To: "s2"}})
 }
 
 func fixture8(t testing.TB, s State) State {

@@ -60,7 +60,7 @@ func reorderedServers(from, to []Pool) map[string]string {
 // orderDecides reports whether the order of a pool's backups, or that of its primaries, decides
 // where traffic goes. A hash by machine tells the servers of one machine apart by their order.
 func (p *Pool) orderDecides(backups bool) bool {
-	return p.Balance == BalanceFirst || p.Hash.ByMachine || backups && !p.AllBackups
+	return p.Balance == BalanceFirst || p.Balance == BalanceActivePassive || p.Hash.ByMachine || backups && !p.AllBackups
 }
 
 // withOrders adds changed orders of children to the changes of their listeners or pools.

@@ -40,6 +40,11 @@ func (g *generator) pool(plain bool) Pool {
 			p.Balance = BalanceSourceHash
 		}
 	}
+	if p.Balance == BalanceActivePassive {
+		if p.AllBackups, p.Persistence, p.TLSSessions = false, nil, 0; p.HealthCheck == nil {
+			p.Balance = BalanceFirst
+		}
+	}
 	if p.Balance != BalanceURIHash {
 		p.Hash = Hash{Name: p.Hash.Name, Bound: p.Hash.Bound, ByMachine: p.Hash.ByMachine}
 	}

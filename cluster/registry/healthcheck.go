@@ -69,7 +69,8 @@ type HealthCheck struct {
 	// the listener's server_down applies instead.
 	OnDown OnDown `json:"on_down" default:"keep" words:"keep close"`
 	// OnFailback is what happens to the connections to backups when a primary server gets the traffic again. With
-	// close they are closed, so that clients do not go on writing to two databases. Default: keep.
+	// close they are closed, so that clients do not go on writing to two databases. With balance active_passive, it applies to the
+	// connections to all servers but the active one. Default: keep.
 	OnFailback OnDown `json:"on_failback" words:"keep close"`
 }
 

@@ -24,12 +24,16 @@ const (
 	BalanceLatency    Balance = "latency"     // the faster of two random servers
 	// The first server in the list that works and is below its max_requests, whatever its weight. A request tries 16 servers at most.
 	BalanceFirst Balance = "first"
+	// One server gets all work, and the others wait, as the nodes of a database cluster with one writer need it. If it fails or is
+	// drained, the first server in the list that works becomes active, and stays so when the old one is back. Backups are chosen last. It needs a health_check.
+	// All nodes use the server that the cluster's leader has chosen, also after a restart. A node that finds this server down uses another one meanwhile.
+	BalanceActivePassive Balance = "active_passive"
 )
 
 // Pool is a set of servers that do the same work.
 type Pool struct {
 	Name        string       `json:"name" required:"true" format:"name"`
-	Balance     Balance      `json:"balance" default:"round_robin" filled:"true" words:"round_robin least_conn source_hash uri_hash header_hash cookie_hash query_hash random latency first"`
+	Balance     Balance      `json:"balance" default:"round_robin" filled:"true" words:"round_robin least_conn source_hash uri_hash header_hash cookie_hash query_hash random latency first active_passive"`
 	Hash        Hash         `json:"hash"`
 	HealthCheck *HealthCheck `json:"health_check" null:"write {} for a TCP check with the defaults, or remove it for no check"` // absent: servers count as healthy
 	Agent       *Agent       `json:"agent"`                                                                                     // absent: servers have none
@@ -237,6 +241,17 @@ func (r *Retry) resolve() {
 	if r.Budget > 0 {
 		orDefault(&r.MinPerSecond, 10)
 	}
+}
+
+// ActivePassive returns the names of the pools with balance active_passive.
+func (c Config) ActivePassive() map[string]bool {
+	pools := map[string]bool{}
+	for i := range c.Pools {
+		if p := &c.Pools[i]; p.Balance == BalanceActivePassive {
+			pools[p.Name] = true
+		}
+	}
+	return pools
 }
 
 func (b Balance) hashes() bool {

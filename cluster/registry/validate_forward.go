@@ -168,6 +168,8 @@ func (o *obstacles) pool(at string, p Pool, counted bool) {
 	switch p.Balance {
 	case BalanceRandom, BalanceLatency, BalanceFirst:
 		o.add(true, at+".balance", "is %s, which needs the user-space proxy to track the connections", p.Balance)
+	case BalanceActivePassive:
+		o.add(true, at+".balance", "is %s, which needs the user-space proxy to choose the active server", p.Balance)
 	}
 	o.add(p.Hash.ByMachine, at+".hash.by_machine", "needs the user-space proxy: the kernel tells servers apart by their names, so give them the same ones in each pool")
 	o.add(p.MaxRequests > 0, at+".max_requests", "needs the user-space proxy to count the connections to all servers")

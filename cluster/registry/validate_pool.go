@@ -11,6 +11,12 @@ func (c *checker) pool(p string, o Pool) {
 		c.healthCheck(p+".health_check", *o.HealthCheck)
 	}
 	c.hash(p, o)
+	if o.Balance == BalanceActivePassive {
+		if o.HealthCheck == nil && c.sure(p+".health_check") {
+			c.add(p+".health_check", "is required with balance %s, since only a check finds out that the active server has failed", o.Balance)
+		}
+		c.useless(p, o, "several servers at a time only, but balance is "+string(o.Balance), "all_backups", "persistence", "tls_sessions")
+	}
 	if o.MaxFails == 0 && c.sure(p+".max_fails") {
 		c.useless(p, o, "max_fails only", "fail_timeout")
 	}

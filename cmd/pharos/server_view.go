@@ -22,6 +22,7 @@ type serverOnNodeView struct {
 	State           string     `json:"state"`
 	Weight          int32      `json:"weight"`
 	EffectiveWeight float64    `json:"effective_weight"`
+	Active          bool       `json:"active,omitempty"`
 	Failures        int32      `json:"failures"`
 	LastCheck       *time.Time `json:"last_check,omitempty"`
 	LastReason      string     `json:"last_reason,omitempty"`
@@ -87,7 +88,7 @@ func serverListOf(answer *pharosv1.ListServersResponse) serverListView {
 		for _, n := range s.GetNodes() {
 			st := n.GetStatus()
 			server.Nodes = append(server.Nodes, serverOnNodeView{
-				Node: n.GetNode(), State: cmp.Or(st.GetState(), unknownState), Weight: st.GetWeight(), EffectiveWeight: st.GetEffectiveWeight(),
+				Node: n.GetNode(), State: cmp.Or(st.GetState(), unknownState), Weight: st.GetWeight(), EffectiveWeight: st.GetEffectiveWeight(), Active: st.GetActive(),
 				Failures: st.GetFailures(), LastCheck: stamp(st.GetLastCheck()), LastReason: st.GetLastReason(),
 				EjectedUntil: stamp(st.GetEjectedUntil()), InFlight: st.GetInFlight(), Connections: st.GetConnections(),
 				Addresses: serverAddressesOf(st), Age: ageOf(st), LookupError: st.GetLookupError(),
@@ -137,6 +138,23 @@ func (s *listedServerView) sum() {
 	}
 }
 
+// activity says on which nodes the server is the active one of its pool. It is empty for other servers.
+func (s listedServerView) activity() string {
+	var nodes []string
+	for _, n := range s.Nodes {
+		if n.Active {
+			nodes = append(nodes, n.Node)
+		}
+	}
+	switch len(nodes) {
+	case 0:
+		return ""
+	case len(s.Nodes):
+		return ", active"
+	}
+	return ", active on " + list(nodes)
+}
+
 // weight returns the weight, together with the configured one if that is different.
 func (s listedServerView) weight() string {
 	if s.Weight == s.ConfiguredWeight {
@@ -148,7 +166,7 @@ func (s listedServerView) weight() string {
 func (v serverListView) table(w io.Writer) {
 	row(w, "POOL/SERVER", "ADDRESS", "STATE", "WEIGHT", "BACKUP", "IN FLIGHT", "LAST REASON", wide("FAILURES"), wide("LAST CHECK"), wide("CREATED"), wide("ID"))
 	for _, s := range v.Servers {
-		row(w, s.Pool+"/"+s.Name, s.where(), s.State, s.weight(), yesNo(s.Backup), s.InFlight, s.LastReason, s.Failures, clock(s.LastCheck), clock(s.Created), s.ID)
+		row(w, s.Pool+"/"+s.Name, s.where(), s.State+s.activity(), s.weight(), yesNo(s.Backup), s.InFlight, s.LastReason, s.Failures, clock(s.LastCheck), clock(s.Created), s.ID)
 	}
 	v.names(w)
 	uncounted(w, v.Unasked)

@@ -84,6 +84,9 @@ func (v statusView) table(w io.Writer) {
 	row(w, "POOL/SERVER", "ADDRESS", "STATE", "WEIGHT", wide("BACKUP"), "IN FLIGHT", wide("CONNECTIONS"), "LAST CHECK")
 	for _, p := range v.Pools {
 		for _, s := range p.Servers {
+			if s.Active {
+				s.State += ", active"
+			}
 			row(w, p.Name+"/"+s.Name, s.Address, s.State, s.Weight, yesNo(s.Backup), s.InFlight, s.Connections, s.LastReason)
 		}
 	}
@@ -133,8 +136,8 @@ func firstReason(v vipView) string {
 	}
 }
 
-// carrier returns what forwards the traffic of a listener, and why it is not the kernel if
-// the configuration asks for that.
+// carrier returns what forwards the traffic of a listener, and why the kernel does not forward
+// it, or not to all servers, although the configuration asks for that.
 func (l listenerView) carrier() string {
 	if l.DataplaneReason == "" {
 		return l.Dataplane

@@ -63,6 +63,7 @@ type serverView struct {
 	Address     string     `json:"address"`
 	Weight      int32      `json:"weight"`
 	Backup      bool       `json:"backup"`
+	Active      bool       `json:"active,omitempty"`
 	State       string     `json:"state"`
 	Healthy     bool       `json:"healthy"`
 	Failures    int32      `json:"failures"`
@@ -177,7 +178,7 @@ func poolOf(p *pharosv1.PoolStatus) poolView {
 	for _, s := range p.GetServers() {
 		view.Servers = append(view.Servers, serverView{
 			ID: s.GetId(), Name: s.GetName(), Address: s.GetAddress(), Weight: s.GetWeight(), Backup: s.GetBackup(),
-			State: s.GetState(), Healthy: s.GetHealthy(),
+			State: s.GetState(), Healthy: s.GetHealthy(), Active: s.GetActive(),
 			Failures: s.GetFailures(), LastCheck: stamp(s.GetLastCheck()), LastReason: s.GetLastReason(),
 			InFlight: s.GetInFlight(), Connections: s.GetConnections(),
 		})

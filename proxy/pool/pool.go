@@ -36,6 +36,7 @@ type Spec struct {
 	AllBackups bool // all usable backups share the work, and not only the first
 	CutBackups bool // connections to backups end while a primary server has the work
 	Balance    balance.Config
+	Active     string // With balance.ActivePassive, the cluster has agreed on the server of this name. It may be empty.
 	Limits     shed.Config
 	Servers    []ServerSpec
 	// First has the results of checks that were made before the regular checks of servers began,
@@ -75,7 +76,7 @@ type Pool struct {
 	view    atomic.Pointer[view] // never nil
 	wake    chan struct{}        // wakes Run to evaluate new observations
 	news    atomic.Bool          // Run must call changed even if the view does not change
-	advised atomic.Bool          // an agent has said something new since the last view
+	advised atomic.Bool          // an agent has said something new since the last view, or FollowCluster has
 
 	limits   limits
 	together together
@@ -99,6 +100,8 @@ type Pool struct {
 	spec   Spec
 	ramped time.Duration // when slow-start factors were last set
 	said   balance.Tier  // the tier that was logged last
+
+	activity activity
 }
 
 // New returns an empty pool. It calls changed, which must not be nil and must not

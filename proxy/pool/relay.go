@@ -53,7 +53,7 @@ func (p *Pool) KeepsFlows(s *Server) bool {
 	}
 	m := &v.members[i]
 	h := m.Health()
-	return v.choice.Tier == balance.FailOpen || (h.Healthy || !h.Checked) && !(m.Backup && v.cutsBackups())
+	return v.choice.Tier == balance.FailOpen || (h.Healthy || !h.Checked) && !v.displaces(m)
 }
 
 // relayTLS is the TLS configuration of one server.

@@ -56,6 +56,8 @@ type view struct {
 	passive    bool        // outcomes of requests affect health
 	limits     shed.Config // with its defaults
 	choice     balance.Choice
+	working    int            // See Pool.Working.
+	active     *Active        // nil: the algorithm is not balance.ActivePassive
 	picker     balance.Picker // over choice.Active; nil: there is none
 	keyer      balance.Keyer
 	ramping    bool // a server in choice.Active is in its slow start
@@ -176,7 +178,7 @@ func (p *Pool) build(members []Member, standings []standing, now time.Duration) 
 		keyer:   balance.NewKeyer(p.spec.Balance),
 	}
 	p.heed(members)
-	v.choice = p.choose(members, standings)
+	p.choose(v)
 	factors := p.ramps(v, now)
 	weights := make([]int, len(v.choice.Active))
 	for i := range members {
@@ -235,14 +237,15 @@ func identifyMachines(active []balance.Member, at []int, all []Member) {
 // choose selects the servers for new requests, and sets the gates of servers on trial.
 // One request may test a failed server, but only if other servers are up to serve the
 // rest, or if fail-open is off, since then no other request would test the server.
-func (p *Pool) choose(members []Member, standings []standing) balance.Choice {
+func (p *Pool) choose(v *view) {
+	members, standings := v.members, v.standings
 	candidates := make([]balance.Candidate, len(members))
 	firm := false
 	for i, m := range members {
 		if m.State != health.InService {
 			continue // a member of weight 0 gets no work in any tier
 		}
-		candidates[i] = balance.Candidate{Weight: m.Weight, Backup: m.Backup, Usable: standings[i] == up}
+		candidates[i] = balance.Candidate{Weight: m.Weight, Backup: m.Backup, Usable: standings[i] == up, Pending: standings[i] == unknown}
 		firm = firm || standings[i] == up && m.Weight > 0
 	}
 	try := firm || !p.spec.FailOpen
@@ -255,7 +258,15 @@ func (p *Pool) choose(members []Member, standings []standing) balance.Choice {
 	if choice.Tier == balance.Backup && p.spec.AllBackups {
 		choice.Active, choice.Spare = slices.Concat(choice.Active, choice.Spare), nil
 	}
-	return choice
+	v.choice = choice
+	if choice.Tier != balance.FailOpen {
+		v.working = len(choice.Active)
+	}
+	if p.spec.Balance.Algorithm == balance.ActivePassive {
+		p.activate(v, candidates)
+	} else {
+		p.activity = activity{}
+	}
 }
 
 // ramps begins and ends slow starts, and returns the slow-start factors of the active

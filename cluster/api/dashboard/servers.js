@@ -61,7 +61,7 @@ function row(app, s, f) {
   const check = s.check?.status;
   return h("tr", { key: s.id, "data-server": s.id },
     h("th", { scope: "row" }, h("a", { href: link("pool", s.pool) }, s.pool), "/", s.name, h("span", { class: "dim" }, s.port ? `${s.address.includes(":") ? `[${s.address}]` : s.address}:${s.port}` : s.address)),
-    cell("State", mark(s.state, s.word), s.backup && h("span", { class: "dim" }, "backup")),
+    cell("State", mark(s.state, s.word), s.backup && h("span", { class: "dim" }, "backup"), s.nodes.some((n) => n.status?.active) && h("span", { class: "dim" }, "active")),
     cell("Last check", check ? [check.last_reason || "none yet", h("span", { class: "dim" }, [check.last_check && ago(check.last_check), s.nodes.length > 1 && `by ${s.check.node}`].filter(Boolean).join(" "))] : "–"),
     cell("In flight", s.inFlight === 0 ? "idle" : s.inFlight.toLocaleString("en")),
     cell("Requests/s", f ? rate(f.requests) : "–"),

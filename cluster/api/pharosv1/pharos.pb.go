@@ -9,13 +9,14 @@
 package pharosv1
 
 import (
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
+
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
 )
 
 const (
@@ -5179,6 +5180,7 @@ type ServerStatus struct {
 	Addresses     []*ServerAddress     `protobuf:"bytes,16,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	Age           *durationpb.Duration `protobuf:"bytes,17,opt,name=age,proto3" json:"age,omitempty"`                                    // since a resolver last had these addresses; absent: none are known
 	LookupError   string               `protobuf:"bytes,18,opt,name=lookup_error,json=lookupError,proto3" json:"lookup_error,omitempty"` // why the last attempt to look the name up failed
+	Active        bool                 `protobuf:"varint,19,opt,name=active,proto3" json:"active,omitempty"`                             // the node uses this server, in a pool with balance active_passive
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5337,6 +5339,13 @@ func (x *ServerStatus) GetLookupError() string {
 		return x.LookupError
 	}
 	return ""
+}
+
+func (x *ServerStatus) GetActive() bool {
+	if x != nil {
+		return x.Active
+	}
+	return false
 }
 
 type ServerAddress struct {
@@ -12864,7 +12873,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"PoolStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\ahealthy\x18\x02 \x01(\x05R\ahealthy\x121\n" +
-	"\aservers\x18\x03 \x03(\v2\x17.pharos.v1.ServerStatusR\aservers\"\x8d\x05\n" +
+	"\aservers\x18\x03 \x03(\v2\x17.pharos.v1.ServerStatusR\aservers\"\xa5\x05\n" +
 	"\fServerStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x16\n" +
@@ -12886,7 +12895,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\rejected_until\x18\x0f \x01(\v2\x1a.google.protobuf.TimestampR\fejectedUntil\x126\n" +
 	"\taddresses\x18\x10 \x03(\v2\x18.pharos.v1.ServerAddressR\taddresses\x12+\n" +
 	"\x03age\x18\x11 \x01(\v2\x19.google.protobuf.DurationR\x03age\x12!\n" +
-	"\flookup_error\x18\x12 \x01(\tR\vlookupError\"\xbb\x01\n" +
+	"\flookup_error\x18\x12 \x01(\tR\vlookupError\x12\x16\n" +
+	"\x06active\x18\x13 \x01(\bR\x06active\"\xbb\x01\n" +
 	"\rServerAddress\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1a\n" +
@@ -13510,194 +13520,197 @@ func file_cluster_api_pharosv1_pharos_proto_rawDescGZIP() []byte {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescData
 }
 
-var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 183)
-var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
-	(*Fault)(nil),                    // 0: pharos.v1.Fault
-	(*Faults)(nil),                   // 1: pharos.v1.Faults
-	(*NotLeader)(nil),                // 2: pharos.v1.NotLeader
-	(*Uncertain)(nil),                // 3: pharos.v1.Uncertain
-	(*ApplyRequest)(nil),             // 4: pharos.v1.ApplyRequest
-	(*BeginTrialRequest)(nil),        // 5: pharos.v1.BeginTrialRequest
-	(*BeginTrialResponse)(nil),       // 6: pharos.v1.BeginTrialResponse
-	(*EndTrialRequest)(nil),          // 7: pharos.v1.EndTrialRequest
-	(*EndTrialResponse)(nil),         // 8: pharos.v1.EndTrialResponse
-	(*GetTrialRequest)(nil),          // 9: pharos.v1.GetTrialRequest
-	(*GetTrialResponse)(nil),         // 10: pharos.v1.GetTrialResponse
-	(*Trial)(nil),                    // 11: pharos.v1.Trial
-	(*TrialFigure)(nil),              // 12: pharos.v1.TrialFigure
-	(*TrialMeasure)(nil),             // 13: pharos.v1.TrialMeasure
-	(*NodeTrialRequest)(nil),         // 14: pharos.v1.NodeTrialRequest
-	(*NodeTrialResponse)(nil),        // 15: pharos.v1.NodeTrialResponse
-	(*TrialCounts)(nil),              // 16: pharos.v1.TrialCounts
-	(*TrialBucket)(nil),              // 17: pharos.v1.TrialBucket
-	(*PoolServers)(nil),              // 18: pharos.v1.PoolServers
-	(*TrialTrouble)(nil),             // 19: pharos.v1.TrialTrouble
-	(*Change)(nil),                   // 20: pharos.v1.Change
-	(*ApplyResponse)(nil),            // 21: pharos.v1.ApplyResponse
-	(*NodeApplied)(nil),              // 22: pharos.v1.NodeApplied
-	(*SetRequest)(nil),               // 23: pharos.v1.SetRequest
-	(*GetRequest)(nil),               // 24: pharos.v1.GetRequest
-	(*BackupRequest)(nil),            // 25: pharos.v1.BackupRequest
-	(*BackupResponse)(nil),           // 26: pharos.v1.BackupResponse
-	(*HistoryRequest)(nil),           // 27: pharos.v1.HistoryRequest
-	(*HistoryResponse)(nil),          // 28: pharos.v1.HistoryResponse
-	(*HistoryRecord)(nil),            // 29: pharos.v1.HistoryRecord
-	(*AuditLogRequest)(nil),          // 30: pharos.v1.AuditLogRequest
-	(*AuditLogResponse)(nil),         // 31: pharos.v1.AuditLogResponse
-	(*AuditRecord)(nil),              // 32: pharos.v1.AuditRecord
-	(*NodeAuditRequest)(nil),         // 33: pharos.v1.NodeAuditRequest
-	(*NodeAuditResponse)(nil),        // 34: pharos.v1.NodeAuditResponse
-	(*GetResponse)(nil),              // 35: pharos.v1.GetResponse
-	(*StatusRequest)(nil),            // 36: pharos.v1.StatusRequest
-	(*StatusResponse)(nil),           // 37: pharos.v1.StatusResponse
-	(*GetRegistryRequest)(nil),       // 38: pharos.v1.GetRegistryRequest
-	(*RegistryStatus)(nil),           // 39: pharos.v1.RegistryStatus
-	(*RegistryPool)(nil),             // 40: pharos.v1.RegistryPool
-	(*PoolChange)(nil),               // 41: pharos.v1.PoolChange
-	(*AcceptRemovalRequest)(nil),     // 42: pharos.v1.AcceptRemovalRequest
-	(*AcceptRemovalResponse)(nil),    // 43: pharos.v1.AcceptRemovalResponse
-	(*WatchRequest)(nil),             // 44: pharos.v1.WatchRequest
-	(*Event)(nil),                    // 45: pharos.v1.Event
-	(*NodeStatusRequest)(nil),        // 46: pharos.v1.NodeStatusRequest
-	(*NodeStatusResponse)(nil),       // 47: pharos.v1.NodeStatusResponse
-	(*CertificateStatus)(nil),        // 48: pharos.v1.CertificateStatus
-	(*ListCertificatesRequest)(nil),  // 49: pharos.v1.ListCertificatesRequest
-	(*ListCertificatesResponse)(nil), // 50: pharos.v1.ListCertificatesResponse
-	(*RenewCertificateRequest)(nil),  // 51: pharos.v1.RenewCertificateRequest
-	(*RenewCertificateResponse)(nil), // 52: pharos.v1.RenewCertificateResponse
-	(*SteeringStatus)(nil),           // 53: pharos.v1.SteeringStatus
-	(*SteeringNode)(nil),             // 54: pharos.v1.SteeringNode
-	(*Reason)(nil),                   // 55: pharos.v1.Reason
-	(*VIPStatus)(nil),                // 56: pharos.v1.VIPStatus
-	(*ARPStatus)(nil),                // 57: pharos.v1.ARPStatus
-	(*ARPAddress)(nil),               // 58: pharos.v1.ARPAddress
-	(*SessionStatus)(nil),            // 59: pharos.v1.SessionStatus
-	(*BFDStatus)(nil),                // 60: pharos.v1.BFDStatus
-	(*Announcement)(nil),             // 61: pharos.v1.Announcement
-	(*RoutingRequest)(nil),           // 62: pharos.v1.RoutingRequest
-	(*RoutingResponse)(nil),          // 63: pharos.v1.RoutingResponse
-	(*NodeRoutingResponse)(nil),      // 64: pharos.v1.NodeRoutingResponse
-	(*BriefRouting)(nil),             // 65: pharos.v1.BriefRouting
-	(*Reasons)(nil),                  // 66: pharos.v1.Reasons
-	(*AddressRoutes)(nil),            // 67: pharos.v1.AddressRoutes
-	(*ListenerStatus)(nil),           // 68: pharos.v1.ListenerStatus
-	(*PoolStatus)(nil),               // 69: pharos.v1.PoolStatus
-	(*ServerStatus)(nil),             // 70: pharos.v1.ServerStatus
-	(*ServerAddress)(nil),            // 71: pharos.v1.ServerAddress
-	(*ExplainRequest)(nil),           // 72: pharos.v1.ExplainRequest
-	(*ExplainResponse)(nil),          // 73: pharos.v1.ExplainResponse
-	(*NodeExplanation)(nil),          // 74: pharos.v1.NodeExplanation
-	(*Member)(nil),                   // 75: pharos.v1.Member
-	(*MembersRequest)(nil),           // 76: pharos.v1.MembersRequest
-	(*MembersResponse)(nil),          // 77: pharos.v1.MembersResponse
-	(*CreateTokenRequest)(nil),       // 78: pharos.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),      // 79: pharos.v1.CreateTokenResponse
-	(*RemoveMemberRequest)(nil),      // 80: pharos.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),     // 81: pharos.v1.RemoveMemberResponse
-	(*ListOperatorsRequest)(nil),     // 82: pharos.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),    // 83: pharos.v1.ListOperatorsResponse
-	(*OperatorCertificate)(nil),      // 84: pharos.v1.OperatorCertificate
-	(*RevokeOperatorRequest)(nil),    // 85: pharos.v1.RevokeOperatorRequest
-	(*RevokeOperatorResponse)(nil),   // 86: pharos.v1.RevokeOperatorResponse
-	(*RotateRequest)(nil),            // 87: pharos.v1.RotateRequest
-	(*RotateResponse)(nil),           // 88: pharos.v1.RotateResponse
-	(*RotationMember)(nil),           // 89: pharos.v1.RotationMember
-	(*CreateAPITokenRequest)(nil),    // 90: pharos.v1.CreateAPITokenRequest
-	(*CreateAPITokenResponse)(nil),   // 91: pharos.v1.CreateAPITokenResponse
-	(*ListAPITokensRequest)(nil),     // 92: pharos.v1.ListAPITokensRequest
-	(*ListAPITokensResponse)(nil),    // 93: pharos.v1.ListAPITokensResponse
-	(*APIToken)(nil),                 // 94: pharos.v1.APIToken
-	(*RevokeAPITokenRequest)(nil),    // 95: pharos.v1.RevokeAPITokenRequest
-	(*RevokeAPITokenResponse)(nil),   // 96: pharos.v1.RevokeAPITokenResponse
-	(*DrainRequest)(nil),             // 97: pharos.v1.DrainRequest
-	(*DrainResponse)(nil),            // 98: pharos.v1.DrainResponse
-	(*UndrainRequest)(nil),           // 99: pharos.v1.UndrainRequest
-	(*UndrainResponse)(nil),          // 100: pharos.v1.UndrainResponse
-	(*RegisterRequest)(nil),          // 101: pharos.v1.RegisterRequest
-	(*RegisterResponse)(nil),         // 102: pharos.v1.RegisterResponse
-	(*ListServersRequest)(nil),       // 103: pharos.v1.ListServersRequest
-	(*ListServersResponse)(nil),      // 104: pharos.v1.ListServersResponse
-	(*Server)(nil),                   // 105: pharos.v1.Server
-	(*ServerOnNode)(nil),             // 106: pharos.v1.ServerOnNode
-	(*Unasked)(nil),                  // 107: pharos.v1.Unasked
-	(*OperateServersRequest)(nil),    // 108: pharos.v1.OperateServersRequest
-	(*OperateServersResponse)(nil),   // 109: pharos.v1.OperateServersResponse
-	(*WaitAppliedRequest)(nil),       // 110: pharos.v1.WaitAppliedRequest
-	(*WaitAppliedResponse)(nil),      // 111: pharos.v1.WaitAppliedResponse
-	(*SubmitRequest)(nil),            // 112: pharos.v1.SubmitRequest
-	(*SubmitResponse)(nil),           // 113: pharos.v1.SubmitResponse
-	(*BuildRequest)(nil),             // 114: pharos.v1.BuildRequest
-	(*BuildResponse)(nil),            // 115: pharos.v1.BuildResponse
-	(*StandingRequest)(nil),          // 116: pharos.v1.StandingRequest
-	(*StandingResponse)(nil),         // 117: pharos.v1.StandingResponse
-	(*ExpelRequest)(nil),             // 118: pharos.v1.ExpelRequest
-	(*ExpelResponse)(nil),            // 119: pharos.v1.ExpelResponse
-	(*DrillFault)(nil),               // 120: pharos.v1.DrillFault
-	(*BeginDrillRequest)(nil),        // 121: pharos.v1.BeginDrillRequest
-	(*BeginDrillResponse)(nil),       // 122: pharos.v1.BeginDrillResponse
-	(*Guard)(nil),                    // 123: pharos.v1.Guard
-	(*RenewDrillRequest)(nil),        // 124: pharos.v1.RenewDrillRequest
-	(*RenewDrillResponse)(nil),       // 125: pharos.v1.RenewDrillResponse
-	(*EndDrillRequest)(nil),          // 126: pharos.v1.EndDrillRequest
-	(*EndDrillResponse)(nil),         // 127: pharos.v1.EndDrillResponse
-	(*InjectFaultRequest)(nil),       // 128: pharos.v1.InjectFaultRequest
-	(*RenewFaultRequest)(nil),        // 129: pharos.v1.RenewFaultRequest
-	(*RevertFaultRequest)(nil),       // 130: pharos.v1.RevertFaultRequest
-	(*ListFaultsRequest)(nil),        // 131: pharos.v1.ListFaultsRequest
-	(*ListFaultsResponse)(nil),       // 132: pharos.v1.ListFaultsResponse
-	(*FaultStatus)(nil),              // 133: pharos.v1.FaultStatus
-	(*NodeFaultRequest)(nil),         // 134: pharos.v1.NodeFaultRequest
-	(*DenyRequest)(nil),              // 135: pharos.v1.DenyRequest
-	(*DenyResponse)(nil),             // 136: pharos.v1.DenyResponse
-	(*AllowRequest)(nil),             // 137: pharos.v1.AllowRequest
-	(*AllowResponse)(nil),            // 138: pharos.v1.AllowResponse
-	(*ListDeniedRequest)(nil),        // 139: pharos.v1.ListDeniedRequest
-	(*ListDeniedResponse)(nil),       // 140: pharos.v1.ListDeniedResponse
-	(*Denial)(nil),                   // 141: pharos.v1.Denial
-	(*TopClientsRequest)(nil),        // 142: pharos.v1.TopClientsRequest
-	(*TopClientsResponse)(nil),       // 143: pharos.v1.TopClientsResponse
-	(*NodeClientsResponse)(nil),      // 144: pharos.v1.NodeClientsResponse
-	(*ClientLoad)(nil),               // 145: pharos.v1.ClientLoad
-	(*ActivityRequest)(nil),          // 146: pharos.v1.ActivityRequest
-	(*ActivityResponse)(nil),         // 147: pharos.v1.ActivityResponse
-	(*Activity)(nil),                 // 148: pharos.v1.Activity
-	(*NodeFigures)(nil),              // 149: pharos.v1.NodeFigures
-	(*ActivityMoment)(nil),           // 150: pharos.v1.ActivityMoment
-	(*ActivityFigures)(nil),          // 151: pharos.v1.ActivityFigures
-	(*NodeActivityResponse)(nil),     // 152: pharos.v1.NodeActivityResponse
-	(*ActivitySpan)(nil),             // 153: pharos.v1.ActivitySpan
-	(*NodeActivity)(nil),             // 154: pharos.v1.NodeActivity
-	(*ActivityCounts)(nil),           // 155: pharos.v1.ActivityCounts
-	(*ListCachesRequest)(nil),        // 156: pharos.v1.ListCachesRequest
-	(*ListCachesResponse)(nil),       // 157: pharos.v1.ListCachesResponse
-	(*NodeCachesResponse)(nil),       // 158: pharos.v1.NodeCachesResponse
-	(*CacheStatus)(nil),              // 159: pharos.v1.CacheStatus
-	(*WAFReportRequest)(nil),         // 160: pharos.v1.WAFReportRequest
-	(*WAFReportResponse)(nil),        // 161: pharos.v1.WAFReportResponse
-	(*NodeWAFReportResponse)(nil),    // 162: pharos.v1.NodeWAFReportResponse
-	(*WAFFinding)(nil),               // 163: pharos.v1.WAFFinding
-	(*PurgeCacheRequest)(nil),        // 164: pharos.v1.PurgeCacheRequest
-	(*PurgeCacheResponse)(nil),       // 165: pharos.v1.PurgeCacheResponse
-	(*NodePurgeResponse)(nil),        // 166: pharos.v1.NodePurgeResponse
-	(*ExplainPathRequest)(nil),       // 167: pharos.v1.ExplainPathRequest
-	(*ExplainPathResponse)(nil),      // 168: pharos.v1.ExplainPathResponse
-	(*PathExplanation)(nil),          // 169: pharos.v1.PathExplanation
-	(*RouteLook)(nil),                // 170: pharos.v1.RouteLook
-	(*StepLook)(nil),                 // 171: pharos.v1.StepLook
-	(*PathPool)(nil),                 // 172: pharos.v1.PathPool
-	(*PathServer)(nil),               // 173: pharos.v1.PathServer
-	(*CompareRequestsRequest)(nil),   // 174: pharos.v1.CompareRequestsRequest
-	(*CompareRequestsResponse)(nil),  // 175: pharos.v1.CompareRequestsResponse
-	(*RequestMove)(nil),              // 176: pharos.v1.RequestMove
-	(*RequestDestination)(nil),       // 177: pharos.v1.RequestDestination
-	(*NodeRequestsRequest)(nil),      // 178: pharos.v1.NodeRequestsRequest
-	(*NodeRequestsResponse)(nil),     // 179: pharos.v1.NodeRequestsResponse
-	nil,                              // 180: pharos.v1.NodeAuditRequest.AfterEntry
-	nil,                              // 181: pharos.v1.NodeAuditResponse.LastEntry
-	nil,                              // 182: pharos.v1.NodeAuditResponse.LinesEntry
-	(*durationpb.Duration)(nil),      // 183: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),    // 184: google.protobuf.Timestamp
-}
+var (
+	file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 183)
+	file_cluster_api_pharosv1_pharos_proto_goTypes  = []any{
+		(*Fault)(nil),                    // 0: pharos.v1.Fault
+		(*Faults)(nil),                   // 1: pharos.v1.Faults
+		(*NotLeader)(nil),                // 2: pharos.v1.NotLeader
+		(*Uncertain)(nil),                // 3: pharos.v1.Uncertain
+		(*ApplyRequest)(nil),             // 4: pharos.v1.ApplyRequest
+		(*BeginTrialRequest)(nil),        // 5: pharos.v1.BeginTrialRequest
+		(*BeginTrialResponse)(nil),       // 6: pharos.v1.BeginTrialResponse
+		(*EndTrialRequest)(nil),          // 7: pharos.v1.EndTrialRequest
+		(*EndTrialResponse)(nil),         // 8: pharos.v1.EndTrialResponse
+		(*GetTrialRequest)(nil),          // 9: pharos.v1.GetTrialRequest
+		(*GetTrialResponse)(nil),         // 10: pharos.v1.GetTrialResponse
+		(*Trial)(nil),                    // 11: pharos.v1.Trial
+		(*TrialFigure)(nil),              // 12: pharos.v1.TrialFigure
+		(*TrialMeasure)(nil),             // 13: pharos.v1.TrialMeasure
+		(*NodeTrialRequest)(nil),         // 14: pharos.v1.NodeTrialRequest
+		(*NodeTrialResponse)(nil),        // 15: pharos.v1.NodeTrialResponse
+		(*TrialCounts)(nil),              // 16: pharos.v1.TrialCounts
+		(*TrialBucket)(nil),              // 17: pharos.v1.TrialBucket
+		(*PoolServers)(nil),              // 18: pharos.v1.PoolServers
+		(*TrialTrouble)(nil),             // 19: pharos.v1.TrialTrouble
+		(*Change)(nil),                   // 20: pharos.v1.Change
+		(*ApplyResponse)(nil),            // 21: pharos.v1.ApplyResponse
+		(*NodeApplied)(nil),              // 22: pharos.v1.NodeApplied
+		(*SetRequest)(nil),               // 23: pharos.v1.SetRequest
+		(*GetRequest)(nil),               // 24: pharos.v1.GetRequest
+		(*BackupRequest)(nil),            // 25: pharos.v1.BackupRequest
+		(*BackupResponse)(nil),           // 26: pharos.v1.BackupResponse
+		(*HistoryRequest)(nil),           // 27: pharos.v1.HistoryRequest
+		(*HistoryResponse)(nil),          // 28: pharos.v1.HistoryResponse
+		(*HistoryRecord)(nil),            // 29: pharos.v1.HistoryRecord
+		(*AuditLogRequest)(nil),          // 30: pharos.v1.AuditLogRequest
+		(*AuditLogResponse)(nil),         // 31: pharos.v1.AuditLogResponse
+		(*AuditRecord)(nil),              // 32: pharos.v1.AuditRecord
+		(*NodeAuditRequest)(nil),         // 33: pharos.v1.NodeAuditRequest
+		(*NodeAuditResponse)(nil),        // 34: pharos.v1.NodeAuditResponse
+		(*GetResponse)(nil),              // 35: pharos.v1.GetResponse
+		(*StatusRequest)(nil),            // 36: pharos.v1.StatusRequest
+		(*StatusResponse)(nil),           // 37: pharos.v1.StatusResponse
+		(*GetRegistryRequest)(nil),       // 38: pharos.v1.GetRegistryRequest
+		(*RegistryStatus)(nil),           // 39: pharos.v1.RegistryStatus
+		(*RegistryPool)(nil),             // 40: pharos.v1.RegistryPool
+		(*PoolChange)(nil),               // 41: pharos.v1.PoolChange
+		(*AcceptRemovalRequest)(nil),     // 42: pharos.v1.AcceptRemovalRequest
+		(*AcceptRemovalResponse)(nil),    // 43: pharos.v1.AcceptRemovalResponse
+		(*WatchRequest)(nil),             // 44: pharos.v1.WatchRequest
+		(*Event)(nil),                    // 45: pharos.v1.Event
+		(*NodeStatusRequest)(nil),        // 46: pharos.v1.NodeStatusRequest
+		(*NodeStatusResponse)(nil),       // 47: pharos.v1.NodeStatusResponse
+		(*CertificateStatus)(nil),        // 48: pharos.v1.CertificateStatus
+		(*ListCertificatesRequest)(nil),  // 49: pharos.v1.ListCertificatesRequest
+		(*ListCertificatesResponse)(nil), // 50: pharos.v1.ListCertificatesResponse
+		(*RenewCertificateRequest)(nil),  // 51: pharos.v1.RenewCertificateRequest
+		(*RenewCertificateResponse)(nil), // 52: pharos.v1.RenewCertificateResponse
+		(*SteeringStatus)(nil),           // 53: pharos.v1.SteeringStatus
+		(*SteeringNode)(nil),             // 54: pharos.v1.SteeringNode
+		(*Reason)(nil),                   // 55: pharos.v1.Reason
+		(*VIPStatus)(nil),                // 56: pharos.v1.VIPStatus
+		(*ARPStatus)(nil),                // 57: pharos.v1.ARPStatus
+		(*ARPAddress)(nil),               // 58: pharos.v1.ARPAddress
+		(*SessionStatus)(nil),            // 59: pharos.v1.SessionStatus
+		(*BFDStatus)(nil),                // 60: pharos.v1.BFDStatus
+		(*Announcement)(nil),             // 61: pharos.v1.Announcement
+		(*RoutingRequest)(nil),           // 62: pharos.v1.RoutingRequest
+		(*RoutingResponse)(nil),          // 63: pharos.v1.RoutingResponse
+		(*NodeRoutingResponse)(nil),      // 64: pharos.v1.NodeRoutingResponse
+		(*BriefRouting)(nil),             // 65: pharos.v1.BriefRouting
+		(*Reasons)(nil),                  // 66: pharos.v1.Reasons
+		(*AddressRoutes)(nil),            // 67: pharos.v1.AddressRoutes
+		(*ListenerStatus)(nil),           // 68: pharos.v1.ListenerStatus
+		(*PoolStatus)(nil),               // 69: pharos.v1.PoolStatus
+		(*ServerStatus)(nil),             // 70: pharos.v1.ServerStatus
+		(*ServerAddress)(nil),            // 71: pharos.v1.ServerAddress
+		(*ExplainRequest)(nil),           // 72: pharos.v1.ExplainRequest
+		(*ExplainResponse)(nil),          // 73: pharos.v1.ExplainResponse
+		(*NodeExplanation)(nil),          // 74: pharos.v1.NodeExplanation
+		(*Member)(nil),                   // 75: pharos.v1.Member
+		(*MembersRequest)(nil),           // 76: pharos.v1.MembersRequest
+		(*MembersResponse)(nil),          // 77: pharos.v1.MembersResponse
+		(*CreateTokenRequest)(nil),       // 78: pharos.v1.CreateTokenRequest
+		(*CreateTokenResponse)(nil),      // 79: pharos.v1.CreateTokenResponse
+		(*RemoveMemberRequest)(nil),      // 80: pharos.v1.RemoveMemberRequest
+		(*RemoveMemberResponse)(nil),     // 81: pharos.v1.RemoveMemberResponse
+		(*ListOperatorsRequest)(nil),     // 82: pharos.v1.ListOperatorsRequest
+		(*ListOperatorsResponse)(nil),    // 83: pharos.v1.ListOperatorsResponse
+		(*OperatorCertificate)(nil),      // 84: pharos.v1.OperatorCertificate
+		(*RevokeOperatorRequest)(nil),    // 85: pharos.v1.RevokeOperatorRequest
+		(*RevokeOperatorResponse)(nil),   // 86: pharos.v1.RevokeOperatorResponse
+		(*RotateRequest)(nil),            // 87: pharos.v1.RotateRequest
+		(*RotateResponse)(nil),           // 88: pharos.v1.RotateResponse
+		(*RotationMember)(nil),           // 89: pharos.v1.RotationMember
+		(*CreateAPITokenRequest)(nil),    // 90: pharos.v1.CreateAPITokenRequest
+		(*CreateAPITokenResponse)(nil),   // 91: pharos.v1.CreateAPITokenResponse
+		(*ListAPITokensRequest)(nil),     // 92: pharos.v1.ListAPITokensRequest
+		(*ListAPITokensResponse)(nil),    // 93: pharos.v1.ListAPITokensResponse
+		(*APIToken)(nil),                 // 94: pharos.v1.APIToken
+		(*RevokeAPITokenRequest)(nil),    // 95: pharos.v1.RevokeAPITokenRequest
+		(*RevokeAPITokenResponse)(nil),   // 96: pharos.v1.RevokeAPITokenResponse
+		(*DrainRequest)(nil),             // 97: pharos.v1.DrainRequest
+		(*DrainResponse)(nil),            // 98: pharos.v1.DrainResponse
+		(*UndrainRequest)(nil),           // 99: pharos.v1.UndrainRequest
+		(*UndrainResponse)(nil),          // 100: pharos.v1.UndrainResponse
+		(*RegisterRequest)(nil),          // 101: pharos.v1.RegisterRequest
+		(*RegisterResponse)(nil),         // 102: pharos.v1.RegisterResponse
+		(*ListServersRequest)(nil),       // 103: pharos.v1.ListServersRequest
+		(*ListServersResponse)(nil),      // 104: pharos.v1.ListServersResponse
+		(*Server)(nil),                   // 105: pharos.v1.Server
+		(*ServerOnNode)(nil),             // 106: pharos.v1.ServerOnNode
+		(*Unasked)(nil),                  // 107: pharos.v1.Unasked
+		(*OperateServersRequest)(nil),    // 108: pharos.v1.OperateServersRequest
+		(*OperateServersResponse)(nil),   // 109: pharos.v1.OperateServersResponse
+		(*WaitAppliedRequest)(nil),       // 110: pharos.v1.WaitAppliedRequest
+		(*WaitAppliedResponse)(nil),      // 111: pharos.v1.WaitAppliedResponse
+		(*SubmitRequest)(nil),            // 112: pharos.v1.SubmitRequest
+		(*SubmitResponse)(nil),           // 113: pharos.v1.SubmitResponse
+		(*BuildRequest)(nil),             // 114: pharos.v1.BuildRequest
+		(*BuildResponse)(nil),            // 115: pharos.v1.BuildResponse
+		(*StandingRequest)(nil),          // 116: pharos.v1.StandingRequest
+		(*StandingResponse)(nil),         // 117: pharos.v1.StandingResponse
+		(*ExpelRequest)(nil),             // 118: pharos.v1.ExpelRequest
+		(*ExpelResponse)(nil),            // 119: pharos.v1.ExpelResponse
+		(*DrillFault)(nil),               // 120: pharos.v1.DrillFault
+		(*BeginDrillRequest)(nil),        // 121: pharos.v1.BeginDrillRequest
+		(*BeginDrillResponse)(nil),       // 122: pharos.v1.BeginDrillResponse
+		(*Guard)(nil),                    // 123: pharos.v1.Guard
+		(*RenewDrillRequest)(nil),        // 124: pharos.v1.RenewDrillRequest
+		(*RenewDrillResponse)(nil),       // 125: pharos.v1.RenewDrillResponse
+		(*EndDrillRequest)(nil),          // 126: pharos.v1.EndDrillRequest
+		(*EndDrillResponse)(nil),         // 127: pharos.v1.EndDrillResponse
+		(*InjectFaultRequest)(nil),       // 128: pharos.v1.InjectFaultRequest
+		(*RenewFaultRequest)(nil),        // 129: pharos.v1.RenewFaultRequest
+		(*RevertFaultRequest)(nil),       // 130: pharos.v1.RevertFaultRequest
+		(*ListFaultsRequest)(nil),        // 131: pharos.v1.ListFaultsRequest
+		(*ListFaultsResponse)(nil),       // 132: pharos.v1.ListFaultsResponse
+		(*FaultStatus)(nil),              // 133: pharos.v1.FaultStatus
+		(*NodeFaultRequest)(nil),         // 134: pharos.v1.NodeFaultRequest
+		(*DenyRequest)(nil),              // 135: pharos.v1.DenyRequest
+		(*DenyResponse)(nil),             // 136: pharos.v1.DenyResponse
+		(*AllowRequest)(nil),             // 137: pharos.v1.AllowRequest
+		(*AllowResponse)(nil),            // 138: pharos.v1.AllowResponse
+		(*ListDeniedRequest)(nil),        // 139: pharos.v1.ListDeniedRequest
+		(*ListDeniedResponse)(nil),       // 140: pharos.v1.ListDeniedResponse
+		(*Denial)(nil),                   // 141: pharos.v1.Denial
+		(*TopClientsRequest)(nil),        // 142: pharos.v1.TopClientsRequest
+		(*TopClientsResponse)(nil),       // 143: pharos.v1.TopClientsResponse
+		(*NodeClientsResponse)(nil),      // 144: pharos.v1.NodeClientsResponse
+		(*ClientLoad)(nil),               // 145: pharos.v1.ClientLoad
+		(*ActivityRequest)(nil),          // 146: pharos.v1.ActivityRequest
+		(*ActivityResponse)(nil),         // 147: pharos.v1.ActivityResponse
+		(*Activity)(nil),                 // 148: pharos.v1.Activity
+		(*NodeFigures)(nil),              // 149: pharos.v1.NodeFigures
+		(*ActivityMoment)(nil),           // 150: pharos.v1.ActivityMoment
+		(*ActivityFigures)(nil),          // 151: pharos.v1.ActivityFigures
+		(*NodeActivityResponse)(nil),     // 152: pharos.v1.NodeActivityResponse
+		(*ActivitySpan)(nil),             // 153: pharos.v1.ActivitySpan
+		(*NodeActivity)(nil),             // 154: pharos.v1.NodeActivity
+		(*ActivityCounts)(nil),           // 155: pharos.v1.ActivityCounts
+		(*ListCachesRequest)(nil),        // 156: pharos.v1.ListCachesRequest
+		(*ListCachesResponse)(nil),       // 157: pharos.v1.ListCachesResponse
+		(*NodeCachesResponse)(nil),       // 158: pharos.v1.NodeCachesResponse
+		(*CacheStatus)(nil),              // 159: pharos.v1.CacheStatus
+		(*WAFReportRequest)(nil),         // 160: pharos.v1.WAFReportRequest
+		(*WAFReportResponse)(nil),        // 161: pharos.v1.WAFReportResponse
+		(*NodeWAFReportResponse)(nil),    // 162: pharos.v1.NodeWAFReportResponse
+		(*WAFFinding)(nil),               // 163: pharos.v1.WAFFinding
+		(*PurgeCacheRequest)(nil),        // 164: pharos.v1.PurgeCacheRequest
+		(*PurgeCacheResponse)(nil),       // 165: pharos.v1.PurgeCacheResponse
+		(*NodePurgeResponse)(nil),        // 166: pharos.v1.NodePurgeResponse
+		(*ExplainPathRequest)(nil),       // 167: pharos.v1.ExplainPathRequest
+		(*ExplainPathResponse)(nil),      // 168: pharos.v1.ExplainPathResponse
+		(*PathExplanation)(nil),          // 169: pharos.v1.PathExplanation
+		(*RouteLook)(nil),                // 170: pharos.v1.RouteLook
+		(*StepLook)(nil),                 // 171: pharos.v1.StepLook
+		(*PathPool)(nil),                 // 172: pharos.v1.PathPool
+		(*PathServer)(nil),               // 173: pharos.v1.PathServer
+		(*CompareRequestsRequest)(nil),   // 174: pharos.v1.CompareRequestsRequest
+		(*CompareRequestsResponse)(nil),  // 175: pharos.v1.CompareRequestsResponse
+		(*RequestMove)(nil),              // 176: pharos.v1.RequestMove
+		(*RequestDestination)(nil),       // 177: pharos.v1.RequestDestination
+		(*NodeRequestsRequest)(nil),      // 178: pharos.v1.NodeRequestsRequest
+		(*NodeRequestsResponse)(nil),     // 179: pharos.v1.NodeRequestsResponse
+		nil,                              // 180: pharos.v1.NodeAuditRequest.AfterEntry
+		nil,                              // 181: pharos.v1.NodeAuditResponse.LastEntry
+		nil,                              // 182: pharos.v1.NodeAuditResponse.LinesEntry
+		(*durationpb.Duration)(nil),      // 183: google.protobuf.Duration
+		(*timestamppb.Timestamp)(nil),    // 184: google.protobuf.Timestamp
+	}
+)
+
 var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	0,   // 0: pharos.v1.Faults.faults:type_name -> pharos.v1.Fault
 	183, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration

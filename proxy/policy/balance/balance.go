@@ -33,6 +33,7 @@
 //     answers are often errors: see [Load.Fail].
 //   - [First]: for servers that cost money while they work, or of which one is
 //     preferred. Each is filled up to its limit before the next one gets a request.
+//   - [ActivePassive]: for servers of which only one may have clients, such as the writer of a database.
 //
 // With the hash algorithms, every node sends a key to the same server, as long
 // as that server is usable and within its bound (see Config.HashBound). When a
@@ -57,6 +58,8 @@ type Candidate struct {
 	Weight int  // 0: the server gets no new requests, whatever its health
 	Backup bool // gets requests only if no primary server is usable
 	Usable bool // healthy, or not checked at all
+	// Pending means that the server's first check has not ended. Only ChooseActive uses it.
+	Pending bool
 }
 
 // Tier is the group of servers that gets new requests.

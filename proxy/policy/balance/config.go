@@ -25,6 +25,8 @@ const (
 	RandomTwo  Algorithm = "random"      // the less loaded of two random servers
 	Latency    Algorithm = "latency"     // the faster of two random servers, by peak EWMA of latency
 	First      Algorithm = "first"       // the first server that has room
+
+	ActivePassive Algorithm = "active_passive" // one server, until it fails; see ChooseActive
 )
 
 // Config has the balancing settings of a pool.

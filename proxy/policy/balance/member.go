@@ -45,7 +45,7 @@ func NewRandom(c Config, members []Member, previous Picker, random func() uint64
 	case SourceHash, URIHash, HeaderHash, CookieHash, QueryHash:
 		old, _ := previous.(*hashed)
 		p = newHashed(c.HashBound, members, old)
-	case First:
+	case First, ActivePassive:
 		p = first(len(members))
 	case RandomTwo:
 		p = newRandomTwo(members, random)

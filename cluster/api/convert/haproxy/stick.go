@@ -58,8 +58,8 @@ func (c *converter) stick(s *section, p *convert.Pool, http bool) {
 			c.account.Say(line, convert.Converted, "Pharos sets its own cookie, "+p.Persistence.Cookie+": clients that do not send it back do not stay on the same server")
 			c.account.Keep(line, &p.Comments, "persistence")
 			continue
-		case err == nil && e.on == destination && len(p.Servers) > 1:
-			c.account.Say(line, convert.Lost, "HAProxy keeps all clients on one server even after the first server recovers, but Pharos returns to the first: set backup on the other servers")
+		case (err == nil && e.on == destination || isConstantKey(words["on"]+words["match"])) && (len(p.Servers) > 1 || findsServers(p)):
+			hashed = c.activePassive(s, line, p)
 			continue
 		case err != nil || learns && e.on != client || !hashBy(p, e, http):
 			c.cannotStick(line, p)
@@ -71,6 +71,35 @@ func (c *converter) stick(s *section, p *convert.Pool, http bool) {
 		c.account.Say(line, convert.Converted, note)
 		c.account.Keep(line, &p.Comments, "balance")
 	}
+}
+
+// isConstantKey reports whether a sample has the same value for all clients of a port. The destination address is such a sample too.
+func isConstantKey(sample string) bool {
+	name, argument, _ := strings.Cut(sample, "(")
+	return slices.Contains([]string{"int", "str", "bool", "ipv4", "always_true", "always_false", "dst_port", "be_id", "be_name", "fe_id", "fe_name"}, name) &&
+		!strings.Contains(argument, "),")
+}
+
+// activePassive converts a rule whose table has one entry for all clients, and reports whether it can. The entry names
+// one server until that fails, and then the next one.
+func (c *converter) activePassive(s *section, line *directive.Directive, p *convert.Pool) bool {
+	switch {
+	case s.first != "": // The pool is that of a use-server rule, whose server gets its clients back.
+		return false
+	case c.spares[cmp.Or(s.origin, s)] != nil:
+		c.account.Say(line, convert.Lost, "the servers of another backend are the backups of this pool, and balance active_passive would not return from them: use connection_routes for that backend")
+		return false
+	case slices.Contains(line.Words, "if") || slices.Contains(line.Words, "unless"), p.Persistence != nil:
+		c.account.Say(line, convert.Lost, "this rule keeps only some clients on one server, but balance active_passive keeps all of them there: give those clients a pool of their own")
+		return false
+	case p.HealthCheck == nil:
+		c.account.Say(line, convert.Lost, "this rule keeps all clients on one server, which Pharos does only with a health check: add health_check, and set balance to active_passive")
+		return false
+	}
+	p.Balance, p.Hash, p.AllBackups = registry.BalanceActivePassive, registry.Hash{}, false
+	c.account.Say(line, convert.Converted, "all clients get one server until it fails, at every address and port, and however long they pause")
+	c.account.Keep(line, &p.Comments, "balance")
+	return true
 }
 
 // remembers reports whether a rule or a peer may store servers in the stick table of a name.

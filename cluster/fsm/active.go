@@ -1,0 +1,48 @@
+package fsm
+
+import (
+	"fmt"
+	"maps"
+
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// Activate makes a server the active one of a pool with balance active_passive. The names are
+// those that the proxies use, so a server with a host name has its address in its name.
+type Activate struct {
+	Pool string `json:"pool"`
+	// From is the server that was active when the choice was made, or empty if none was. If
+	// another one is active now, the result is ErrConflict.
+	From string `json:"from,omitempty"`
+	To   string `json:"to"`
+}
+
+func (s State) activate(c Activate) (State, error) {
+	switch present := s.Active[c.Pool]; {
+	case c.To == "":
+		return s, invalid("the request names no server")
+	case !s.Snapshot.Config.ActivePassive()[c.Pool]:
+		return s, fmt.Errorf("%w: there is no pool %q with balance %s", ErrConflict, c.Pool, registry.BalanceActivePassive)
+	case present == c.To:
+		return s, nil
+	case present != c.From:
+		return s, fmt.Errorf("%w: the active server of pool %q is %q, not %q", ErrConflict, c.Pool, present, c.From)
+	}
+	s.Active = with(s.Active, c.Pool, c.To)
+	s.Revision++
+	return s, nil
+}
+
+// activeIn returns the active servers of those pools that still need one in a configuration.
+// Without any, snapshots can have an older format again.
+func activeIn(c registry.Config, before map[string]string) map[string]string {
+	if len(before) == 0 {
+		return nil
+	}
+	active, pools := maps.Clone(before), c.ActivePassive()
+	maps.DeleteFunc(active, func(pool, _ string) bool { return !pools[pool] })
+	if len(active) == 0 {
+		return nil
+	}
+	return active
+}
