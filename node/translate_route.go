@@ -15,6 +15,7 @@ func proxyRoute(r registry.Route) proxy.Route {
 		Hosts: r.Hosts, HostRegex: r.HostRegex, Methods: r.Methods, Sources: r.Sources,
 		Headers: conditions(r.Headers), Cookies: conditions(r.Cookies), Query: conditions(r.Query), QueryRegex: r.QueryRegex,
 	}}
+	out.Ban = r.Ban
 	out.Overrides = site.Overrides{MaxBody: r.MaxBody, AddLength: r.AddContentLength, FailureHeaders: failureHeaders(r.FailureHeaders, r)}
 	switch m := &out.Match; {
 	case r.PathExact != "":

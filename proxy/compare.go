@@ -205,7 +205,7 @@ func (p *Proxy) scene(l Listener) (*scene, error) {
 				facts = append(facts, f.Name)
 			}
 		}
-		r.Steps, r.Limits, r.Mirror, r.ErrorPools, r.Needs = directing(r.Steps), nil, nil, nil, nil
+		r.Steps, r.Limits, r.Mirror, r.ErrorPools, r.Needs, r.Ban = directing(r.Steps), nil, nil, nil, nil, 0
 		for _, t := range r.Targets {
 			name(t.Pool)
 		}

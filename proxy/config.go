@@ -190,6 +190,7 @@ type Route struct {
 	site.Overrides
 	// Limits apply to each client separately. Here, Connections limits the requests in flight, and counts them by Key.
 	Limits  []shed.ClientConfig
+	Ban     time.Duration // The listener refuses a client of this route for this long; 0: it does not.
 	Steps   []step.Step
 	Targets []Target // empty if a step always answers
 	Mirror  *Mirror  // with Targets only

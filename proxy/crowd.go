@@ -68,6 +68,9 @@ func eachLimiter(l *listener.Listener, f func(l *shed.ClientLimiter, route strin
 	if s.Openings != nil {
 		f(s.Openings, "", 1)
 	}
+	if s.Bans != nil {
+		f(s.Bans, "", 2)
+	}
 	for k := range s.Rules {
 		r := &s.Rules[k]
 		for i, limiter := range r.Limits {

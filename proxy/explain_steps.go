@@ -50,6 +50,10 @@ func stepName(s step.Step) string {
 		return "client limit"
 	case *step.RouteLimit:
 		return "limit"
+	case *step.Ban:
+		return "ban"
+	case *step.Banned:
+		return "bans of routes"
 	case *step.Needs:
 		return "needs"
 	case *step.Redirect:

@@ -3,11 +3,13 @@ package proxy
 import (
 	"io"
 	"net/http"
+	"net/netip"
 	"strconv"
 	"testing"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/clock"
+	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/site"
 	"github.com/pharos-lb/pharos/proxy/step"
@@ -110,6 +112,47 @@ func TestABanIsToldToTheOtherNodes(t *testing.T) {
 	if got := wait(second); got < 6*24*time.Hour {
 		t.Errorf("the other node tells it to wait %s", got)
 	}
+}
+
+func TestARouteBansItsClientsOnAllNodes(t *testing.T) {
+	config := oneListener(HTTP, Server{Name: "a", Address: webServer(t, named("a")), Weight: 1})
+	trap := Route{Name: "trap", Match: route.Rule{Path: "/trap", PathKind: route.Exact}, Targets: []Target{{Pool: config.Pools[0].Name}}, Ban: time.Hour}
+	config.Listeners[0].Routes = []Route{trap}
+	first, second := startWith(t, Options{Node: "n1"}, config), startWith(t, Options{Node: "n2"}, config)
+	for _, p := range []*Proxy{first, second} {
+		p.Share(Crowd{Crowd: shed.Crowd{Nodes: 2}, Seed: [16]byte{1, 2, 3, 4, 5, 6, 7, 8, 9}})
+	}
+	expect := func(when string, p *Proxy, path string, status int) {
+		t.Helper()
+		res, err := (&http.Client{Timeout: patience}).Get("http://" + listening(p) + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _ = res.Body.Close(); res.StatusCode != status {
+			t.Fatalf("%s, %s gets %d, want %d", when, path, res.StatusCode, status)
+		}
+	}
+	change := func(ban time.Duration, clients *shed.ClientConfig) {
+		t.Helper()
+		l := config.Listeners[0]
+		trap.Ban = ban
+		l.Routes, l.Clients = []Route{trap}, clients
+		if err := first.Apply(t.Context(), filled(Config{Listeners: []Listener{l}, Pools: config.Pools})); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect("at first", first, "/", 200)
+	expect("at first", first, "/trap", 200)
+	expect("after the trap", first, "/", 403)
+	tell(t, first, second)
+	expect("at the other node", second, "/", 403)
+	change(2*time.Hour, nil)
+	expect("with a longer ban", first, "/", 403)
+	change(time.Minute, nil)
+	expect("with a shorter ban", first, "/", 200)
+	change(time.Minute, &shed.ClientConfig{Connections: 100, PrefixV6: 64, Exempt: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}})
+	expect("for an exempt client", first, "/trap", 200)
+	expect("for an exempt client", first, "/", 200)
 }
 
 // The other nodes hear of a client's failures, as they do of its requests.

@@ -100,6 +100,9 @@ func (d *draft) site(pools map[string]*servedPool, before *site.Site, seed *shed
 			s.Steps = append([]step.Step{&step.ClientRate{Clients: s.Clients, Refusal: c.Refusal}}, s.Steps...)
 		}
 	}
+	if s.Bans = bansOf(&d.listener, before.Bans, seed); s.Bans != nil {
+		s.Steps = append([]step.Step{&step.Banned{Clients: s.Bans}}, s.Steps...)
+	}
 	if c := d.listener.Openings; c != nil {
 		if s.Openings = before.Openings; s.Openings == nil || !s.Openings.Retune(*c) {
 			s.Openings = shed.NewClientLimiter(*c, seed)
@@ -148,6 +151,9 @@ func (d *draft) site(pools map[string]*servedPool, before *site.Site, seed *shed
 		}
 		if len(r.Limits) > 0 {
 			limit(&rule, r.Limits, limiters, seed, shared)
+		}
+		if r.Ban > 0 {
+			rule.Steps = slices.Insert(slices.Clone(rule.Steps), behindTellers(rule.Steps), step.Step(&step.Ban{Clients: s.Bans, For: r.Ban}))
 		}
 		if m := r.Mirror; m != nil {
 			rule.Mirror = &site.Mirror{Pool: pools[m.Pool].pool, Percent: m.Percent}

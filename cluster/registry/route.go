@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"regexp"
 	"strings"
+	"time"
 )
 
 // Route says what happens to the requests that it matches. Conditions left out match everything; all others
@@ -56,6 +57,11 @@ type Route struct {
 	LogFields map[string]string `json:"log_fields" keys:"name" max:"32"`
 
 	Limits []RouteLimit `json:"limits" max:"8"` // limits for each client of the route
+	// Ban makes the route a trap, for paths that only scanners ask for. The route answers as usual, and all nodes then refuse
+	// the client's address at this listener for this long, with 403. exempt and ipv6_prefix of client_limit apply. Any web page can make its
+	// visitors ask for such a path, and many people can share one address, so keep the time short. Bans are kept in memory, which has room for 25,000 of them,
+	// and a node that starts later does not know them. All bans end when the listener's longest ban is shortened or removed.
+	Ban time.Duration `json:"ban" range:"1s..168h"`
 	// MaxBody replaces the listener's limits.body, and may be higher or lower. It is in bytes, and 0 means unlimited.
 	MaxBody *int64 `json:"max_body" range:"0..1099511627776"`
 	// AddContentLength replaces the listener's add_content_length. It works with Pool or Split.

@@ -193,6 +193,9 @@ func (p *proof) compare(ctx context.Context, cmd *cobra.Command, o *options) err
 			route, pool, server := p.trial.Place(d.Name, a.Client, a.Header)
 			return compare.Place{Route: route, Pool: pool, Server: server}
 		},
+		Bans: func(d *compare.Door, serverName string, head []byte) bool {
+			return p.trial.Bans(node.TrialListener{Name: d.Name, Address: netip.MustParseAddrPort(d.New)}, serverName, head)
+		},
 	}
 	if p.shadow != "" {
 		return p.follow(ctx, cmd, options)

@@ -22,6 +22,7 @@ type proofView struct {
 	Differ     int   `json:"differ"`
 	Unanswered int   `json:"unanswered"`        // the old load balancer could not be reached, or the request cannot be sent
 	Limited    int   `json:"limited,omitempty"` // These requests were not compared, because a client limit refused them on both sides.
+	Banning    int   `json:"banning,omitempty"` // These requests were not sent, because their routes ban clients.
 	Unsafe     int   `json:"unsafe"`            // These requests were not sent, because they may change something.
 	Missed     int64 `json:"missed,omitempty"`  // These client requests were skipped, because the queue was full.
 	// Live is how many of the compared requests came from clients meanwhile. It is nil without --shadow.
@@ -108,6 +109,10 @@ func (p *proof) note(out compare.Outcome) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	v := &p.result
+	if out.Withheld {
+		v.Banning++
+		return
+	}
 	if out.Err != nil {
 		v.Unanswered++
 		return
@@ -279,6 +284,9 @@ func (v *proofView) print(w io.Writer) {
 	}
 	if v.UnknownLines > 0 {
 		fmt.Fprintf(w, "Not understood: %d log lines. The supported formats are combined, JSON and HAProxy's httplog.\n", v.UnknownLines)
+	}
+	if v.Banning > 0 {
+		fmt.Fprintf(w, "Not sent: %d requests for routes with ban, since the old load balancer would ban this machine.\n", v.Banning)
 	}
 	if v.Limited > 0 {
 		fmt.Fprintf(w, "Not compared: %d requests that both load balancers refused because of a client limit. Lower --rate, or exempt this machine.\n", v.Limited)

@@ -263,3 +263,30 @@ func TestRequestsThatLimitsRefuseAreNoProof(t *testing.T) {
 		t.Errorf("%v:\n%s", err, out)
 	}
 }
+
+// A request for the trap would get this machine banned, and all later requests would differ.
+func TestAComparisonAvoidsTraps(t *testing.T) {
+	t.Parallel()
+	s := sandbox.Enter(t)
+	if s == nil {
+		return
+	}
+	text := strings.Replace(oldHAProxy, "bind *:80\n", `bind *:80
+  stick-table type ip size 1k expire 1h store gpc0
+  http-request track-sc0 src
+  http-request sc-inc-gpc0(0) if { hdr(host) trap.example }
+  http-request deny if { sc0_get_gpc0 gt 0 }
+`, 1)
+	file := filepath.Join(t.TempDir(), "haproxy.cfg")
+	s.Own(netip.MustParseAddr("192.0.2.10"))
+	s.Serve(text)
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.HAProxy(file, "192.0.2.10:80")
+	document := strings.Replace(sameDocument, "    routes:\n", "    routes:\n      - {name: trap, host: trap.example, respond: {status: 403}, ban: 1h}\n", 1)
+	out, err := prove(t, document, nil, "--verify", "http://192.0.2.10", "--rate", "10000")
+	if err != nil || !regexp.MustCompile(`Not sent: [1-9][0-9]* requests for routes with ban.*\n[1-9][0-9]+ requests compared: [0-9]+ agree, 0 differ`).MatchString(out) {
+		t.Errorf("%v:\n%s", err, out)
+	}
+}

@@ -30,6 +30,9 @@ type Options struct {
 	// Sending is called each time before the old load balancer gets a request, by several workers at
 	// once. It may be nil.
 	Sending func(Request)
+	// Bans says whether the old load balancer would ban this machine for a request, which is then not sent. It gets the request's
+	// name in TLS, and its head. It may be nil.
+	Bans func(d *Door, serverName string, head []byte) bool
 }
 
 // Place is what a load balancer chose for a request. Parts that are not known are empty.
@@ -64,6 +67,8 @@ type Outcome struct {
 	// Err is why there is no result: the old load balancer could not be reached, or the request cannot
 	// be sent.
 	Err error
+	// Withheld means that the request was not sent: see Options.Bans.
+	Withheld bool
 }
 
 // GoneError says that the old load balancer has stopped answering.
@@ -209,6 +214,9 @@ func (p *pair) close() {
 func (p *pair) compare(ctx context.Context, r Request) (Outcome, error) {
 	out := Outcome{Request: r}
 	if out.Err = r.Check(); out.Err != nil {
+		return out, nil
+	}
+	if out.Withheld = p.Bans != nil && p.Bans(r.Door, r.serverName(), r.append(nil)); out.Withheld {
 		return out, nil
 	}
 	if name := r.serverName(); r.Door != p.door || r.Door.TLS && name != p.serverName {

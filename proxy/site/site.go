@@ -49,6 +49,8 @@ type Site struct {
 	Clients *shed.ClientLimiter
 	// Openings limits the rate of one client's new connections of HTTP; nil means no limit.
 	Openings *shed.ClientLimiter
+	// Bans has the clients that routes have banned; nil means that no route bans.
+	Bans *shed.ClientLimiter
 	// AcceptRates limit the rate of new connections of all clients together.
 	AcceptRates shed.AcceptRates
 	// Pacer slows down a client that makes the others wait; nil: no client is slowed down.

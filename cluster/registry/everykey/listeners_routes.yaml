@@ -52,6 +52,7 @@
         host_regex: www\..*
         path: /shop
         pool: app
+        ban: 1h
         limits:
           - {key: token, without_key: unlimited, rate: 10, burst: 20, status: [401, 403], ban: 10m, refusal_status: 503}
           - {key: header, name: X-User, requests: 5, ipv6_prefix: 56}

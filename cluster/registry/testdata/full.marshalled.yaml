@@ -514,6 +514,7 @@ listeners:
           - {key: token, without_key: unlimited, rate: 10, burst: 20, status: [401, 403], ban: 10m, refusal_status: 503}
           - {key: header, name: X-User, requests: 5, ipv6_prefix: 56}
           - {zone: pages, key: all, per: [host, path], rate: 500}
+        ban: 1h
         max_body: 104857600
         add_content_length: false
         error_pages:

@@ -15,7 +15,7 @@ const banShare = 4
 
 // tuneBans sets how long bans last. A shorter time ends the present bans. The caller holds l.mu.
 func (l *ClientLimiter) tuneBans() {
-	if l.config.Ban <= 0 || l.config.Rate <= 0 {
+	if l.config.Ban <= 0 {
 		l.bans.Store(nil)
 		return
 	}
@@ -27,9 +27,9 @@ func (l *ClientLimiter) tuneBans() {
 	l.bans.Store(b)
 }
 
-// banned returns how long the ban of a client still lasts; 0: it has none.
-func (l *ClientLimiter) banned(key uint64, now time.Duration) time.Duration {
-	if b := l.bans.Load(); b != nil {
+// Banned returns how long the ban of a client still lasts; 0: it has none.
+func (l *ClientLimiter) Banned(key uint64, now time.Duration) time.Duration {
+	if b := l.bans.Load(); b != nil && key != exemptKey {
 		return b.wait(key, now)
 	}
 	return 0
@@ -62,23 +62,38 @@ func (l *ClientLimiter) tellBans(s *crowded, now time.Duration, say func(News)) 
 		return
 	}
 	s.banned.empty(func(key uint64, _ int64) {
-		if left := l.banned(key, now).Milliseconds(); left > 0 {
+		if left := l.Banned(key, now).Milliseconds(); left > 0 {
 			say(News{Key: key, Open: int(left), Wants: true})
 		}
 	})
 }
 
-// hearBan takes over a ban of another node, unless the client has a longer one here.
-func (l *ClientLimiter) hearBan(news News, now time.Duration) {
-	b := l.bans.Load()
-	if b == nil {
+// Ban bans a client for some time, and at most for ClientConfig.Ban, whatever its rate is. The other nodes are told.
+func (l *ClientLimiter) Ban(key uint64, now, long time.Duration) {
+	if key == exemptKey {
 		return
 	}
+	if l.extendBan(key, now, long) {
+		l.noteBan(key)
+	} else {
+		l.overflowed()
+	}
+}
+
+// Exempt reports whether a key is that of a client without limits.
+func Exempt(key uint64) bool { return key == exemptKey }
+
+// extendBan bans a client, unless it has a longer ban. It returns false if there is no room for the ban.
+func (l *ClientLimiter) extendBan(key uint64, now, long time.Duration) bool {
+	b := l.bans.Load()
+	if b == nil {
+		return false
+	}
 	p := b.pace.Load()
-	left := min(int64(news.Open)*int64(time.Millisecond), p.most)
+	left := min(int64(long), p.most)
 	for {
-		if e := b.find(news.Key, now, p); e.set == nil || e.used() >= left || e.change(news.Key, now, left, false) {
-			return
+		if e := b.find(key, now, p); e.set == nil || e.used() >= left || e.change(key, now, left, false) {
+			return e.set != nil
 		}
 	}
 }

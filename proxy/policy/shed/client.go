@@ -98,7 +98,7 @@ func (l *ClientLimiter) Allow(key uint64, now time.Duration) (ok bool, wait time
 	if r == nil || key == exemptKey {
 		return true, 0
 	}
-	if left := l.banned(key, now); left > 0 {
+	if left := l.Banned(key, now); left > 0 {
 		return false, max(left, r.wait(key, now))
 	}
 	o, wait, news := r.take(key, now)
@@ -120,7 +120,7 @@ func (l *ClientLimiter) Peek(key uint64, now time.Duration) (ok bool, wait time.
 		return true, 0
 	}
 	wait = r.wait(key, now)
-	if left := l.banned(key, now); left > 0 {
+	if left := l.Banned(key, now); left > 0 {
 		return false, max(left, wait)
 	}
 	if wait > 0 {

@@ -46,7 +46,8 @@ type ClientConfig struct {
 	Burst int     // requests that may come at once, at least 1 with Rate
 	// Statuses makes Rate count only requests that end with one of these, by [ClientLimiter.Spend]; empty: all count.
 	Statuses []int
-	// Ban is how long a client is refused once it has exceeded Rate; 0: only until it has a token again.
+	// Ban is how long a client is refused once it has exceeded Rate; 0: only until it has a token again. It is also the
+	// longest time for [ClientLimiter.Ban].
 	Ban time.Duration
 	// Refusal is the status for requests beyond a limit; 0: 429. The limiter itself does not use it.
 	Refusal int

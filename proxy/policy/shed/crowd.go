@@ -260,13 +260,13 @@ func (l *ClientLimiter) Hear(node string, news News, now time.Duration) {
 		if r := l.rates.Load(); r != nil {
 			l.note(news.Key, r.charge(news.Key, news.Spent, news.Level, now))
 		}
-		if l.banned(news.Key, now) > 0 {
+		if l.Banned(news.Key, now) > 0 {
 			l.noteBan(news.Key)
 		}
 		return
 	}
 	if news.Wants {
-		l.hearBan(news, now)
+		l.extendBan(news.Key, now, time.Duration(news.Open)*time.Millisecond)
 		return
 	}
 	t := l.connections.Load()

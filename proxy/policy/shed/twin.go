@@ -19,7 +19,7 @@ func (l *ClientLimiter) Use(key uint64, now time.Duration) (u Use) {
 	if key == exemptKey {
 		return u
 	}
-	u.Banned = l.banned(key, now)
+	u.Banned = l.Banned(key, now)
 	if r := l.rates.Load(); r != nil {
 		if p := r.pace.Load(); p != nil {
 			u.Burst = int(p.depth / p.interval)

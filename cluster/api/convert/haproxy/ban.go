@@ -38,6 +38,9 @@ type banRule struct {
 	limit   []string             // If the rule raises the mark, this is its condition without the mark.
 	refuses bool                 // The action refuses the client. Otherwise it raises the mark.
 
+	trap    bool   // The rule raises the mark without a limit: see trap.go.
+	tracker string // A trap raises the mark of the clients that this action tracks, such as track-sc0. It is empty for all clients.
+
 	ban    time.Duration // If the rule raises the mark, the ban lasts this long. It is 0 if no rule reads the mark.
 	kept   bool          // A limit has got the ban.
 	narrow bool          // That limit is not for all requests of the section.
@@ -72,6 +75,11 @@ func (c *converter) findBans() {
 		}
 	}
 	c.bans = slices.DeleteFunc(c.bans, func(b *ban) bool {
+		reads := map[*section]bool{}
+		for _, r := range b.readers {
+			reads[r.section] = true
+		}
+		b.raisers = slices.DeleteFunc(b.raisers, func(r *banRule) bool { return r.trap && !reads[r.section] })
 		if len(b.readers) == 0 { // An action that only raises the mark has no effect then.
 			b.raisers = slices.DeleteFunc(b.raisers, func(r *banRule) bool { return !r.refuses })
 		}
@@ -92,7 +100,8 @@ func (c *converter) banRule(s *section, line *directive.Directive) (*banRule, ma
 	terms := line.Words[i+1:]
 	r := &banRule{section: s, line: line, action: line.Words[:i]}
 	if m := markAction().FindStringSubmatch(line.Words[at]); m != nil {
-		if r.limit = terms; !hasLimit(s, terms) || m[2] != "" && line.Arg(at+1) != "1" {
+		r.limit, r.trap, r.tracker = terms, isTrap(s, line, terms), "track-sc"+m[3]
+		if !r.trap && !hasLimit(s, terms) || m[2] != "" && line.Arg(at+1) != "1" {
 			return nil, mark{}
 		}
 		return r.of(mark{c.tableByAddress(s, line, m[3]), m[1] + m[2]})
@@ -112,9 +121,9 @@ func (c *converter) banRule(s *section, line *directive.Directive) (*banRule, ma
 	case verb == "get" && line.Words[0] == "use_backend" && c.servesBefore(s, line): // A ban would also refuse those requests.
 	case verb == "get" && len(before) == 0 && (compared == "gt 0" || compared == "ge 1" || m.counter == "gpt0" && compared == "eq 1"):
 		return r, m
-	case verb == "inc" && slices.Contains([]string{"", "--", "gt 0", "ge 0", "ge 1"}, compared) && hasLimit(s, before) &&
+	case verb == "inc" && slices.Contains([]string{"", "--", "gt 0", "ge 0", "ge 1"}, compared) && (hasLimit(s, before) || isTrap(s, line, before)) &&
 		!slices.ContainsFunc(before, func(word string) bool { return word == "||" || strings.EqualFold(word, "or") }) && before[len(before)-1] != "!":
-		r.limit = before
+		r.limit, r.trap, r.tracker = before, isTrap(s, line, before), trackerIn(test[0])
 		return r, m
 	}
 	return nil, mark{}
@@ -205,6 +214,10 @@ func (c *converter) respellBan(b *ban) {
 		action := r.action
 		switch {
 		case r.refuses:
+		case r.trap:
+			if refusal := b.refusalBehind(r); refusal != nil {
+				action = refusal
+			}
 		case action[0] == "tcp-request":
 			action = []string{action[0], action[1], "reject"}
 		case b.readers[0].action[0] == "http-request":
@@ -228,7 +241,7 @@ func (c *converter) respellBan(b *ban) {
 // banOf returns how long a limit of a line bans clients, or 0. rest is the condition of the line without the limit.
 func (c *converter) banOf(line *directive.Directive, limit *rate, rest *formula) time.Duration {
 	r := c.raisers[line]
-	if r == nil || r.ban == 0 {
+	if r == nil || r.ban == 0 || r.trap {
 		return 0
 	}
 	if limit.perSecond == 0 || !limit.byAddressAlone() {
@@ -237,6 +250,14 @@ func (c *converter) banOf(line *directive.Directive, limit *rate, rest *formula)
 	}
 	r.kept, r.narrow = true, r.narrow || !onlyNetworks(rest)
 	return r.ban
+}
+
+// note says what differs for the rules that read the mark.
+func (b *ban) note() string {
+	if slices.ContainsFunc(b.raisers, func(r *banRule) bool { return r.trap }) {
+		return "routes with ban replace this rule: banned clients get 403 for each request, further requests do not extend a ban, and each listener has its own bans"
+	}
+	return "the ban is part of the limit, which refuses banned clients with its own status; further requests do not extend a ban, and each listener or route has its own bans"
 }
 
 // settleBans says what became of the rules that refuse banned clients.
@@ -254,7 +275,9 @@ func (c *converter) settleBans() {
 		for _, r := range b.readers {
 			switch other, short := others[b.counter], c.fallsShort(b, r.section); {
 			case other != nil:
-				c.account.Say(r.line, convert.Lost, fmt.Sprintf("Pharos bans clients only for exceeding a rate, so the ban in line %d is not converted: list such clients in deny", other.At.Line))
+				c.account.Say(r.line, convert.Lost, fmt.Sprintf("the import converts only bans for a rate, or for a request to the frontend that refuses them, so the ban in line %d is not converted: list such clients in deny", other.At.Line))
+			case short != nil && short.trap:
+				c.account.Say(r.line, convert.Lost, fmt.Sprintf("the ban in line %d does not apply here: give this listener a route with ban", short.line.At.Line))
 			case short != nil && short.kept && short.partial:
 				c.account.Say(r.line, convert.Lost, fmt.Sprintf("only some limits of line %d ban clients: Pharos bans for a rate per address, and only refuses those that exceed another limit", short.line.At.Line))
 			case short != nil && !short.kept:
@@ -262,7 +285,7 @@ func (c *converter) settleBans() {
 			case short != nil:
 				c.account.Say(r.line, convert.Lost, fmt.Sprintf("the ban in line %d applies only to the requests that its limit covers: set rate and ban in the listener's client_limit", short.line.At.Line))
 			default:
-				c.account.Say(r.line, convert.Converted, "the ban is part of the limit, which refuses banned clients with its own status; further requests do not extend a ban, and each listener or route has its own bans")
+				c.account.Say(r.line, convert.Converted, b.note())
 			}
 		}
 	}
@@ -292,11 +315,14 @@ func (c *converter) bansAt(s *section, raiser *banRule) bool {
 // changesMark finds the actions that change a counter. Its group is the name of that.
 var changesMark = convert.Pattern(`^sc-(?:inc|set|add)-(gp[ct][01]?)`)
 
-// otherRaisers returns for the name of a counter a rule that changes it for another reason than a limit.
+// otherRaisers returns for the name of a counter a rule that changes it and belongs to no ban.
 func (c *converter) otherRaisers() map[string]*directive.Directive {
 	all := map[string]*directive.Directive{}
 	for _, s := range c.sections {
 		for _, line := range s.own {
+			if c.raisers[line] != nil {
+				continue
+			}
 			for _, word := range line.Words[:min(3, len(line.Words))] {
 				if m := changesMark().FindStringSubmatch(word); m != nil {
 					all[m[1]] = line

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/cluster/api/convert/allowed"
@@ -31,6 +32,7 @@ type changes struct {
 	origin    string                   // cors.lua allows this origin. It is empty if none is allowed.
 	titleCase bool
 	limits    []registry.RouteLimit
+	ban       time.Duration
 	auth      *registry.Auth
 	login     *login   // It is nil if no rule has called a library of login.go.
 	claimed   []string // auth sets these header fields to claims. The names are in lower case.
@@ -144,7 +146,7 @@ func (h *header) texts() []string {
 // apply puts the changes into a route. path is its new path, if it gets one.
 func (c *changes) apply(r *registry.Route, path string) {
 	c.endLogin(r.Pool != "")
-	r.Limits, r.Auth = c.limits, c.auth
+	r.Limits, r.Auth, r.Ban = c.limits, c.auth, max(r.Ban, c.ban)
 	c.askForCertificate(r)
 	if r.Pool != "" || r.Auth != nil || len(r.Limits) > 0 {
 		c.failureHeaders(r)

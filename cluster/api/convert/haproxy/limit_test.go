@@ -21,8 +21,8 @@ func TestWhatIsCounted(t *testing.T) {
 	)
 	checkWays(t, []way{
 		{name: "a counter that stays 0", rules: table + track + banned + "\ntcp-request connection reject if { src_get_gpt0 eq 1 }", goes: map[string]string{"h/": "rest"}},
-		{name: "an action raises it", rules: table + track + banned + "\nhttp-request sc-inc-gpc0(0) if { path /trap }", lost: "cannot match on sc0_get_gpc0"},
-		{name: "a sample raises it", rules: table + track + banned + "\nacl flag src_inc_gpc0 gt 0\nhttp-request deny if { path /trap } flag", lost: "cannot match on sc0_get_gpc0"},
+		{name: "an action raises it", rules: table + track + banned + "\nhttp-request sc-inc-gpc0(0) if { path /trap }", has: "ban: 168h"},
+		{name: "a sample raises it", rules: table + track + banned + "\nacl flag src_inc_gpc0 gt 0\nhttp-request deny if { path /trap } flag", has: "ban: 168h"},
 		{name: "no rule names that sample", rules: table + track + banned + "\nacl flag src_inc_gpc0 gt 0", goes: map[string]string{"h/": "rest"}},
 		{name: "the status of deny", rules: table + track + limit, has: "{rate: 3, burst: 30, refusal_status: 403}"},
 		{name: "the last forwarded address", rules: table + "http-request track-sc0 req.hdr_ip(X-Forwarded-For,-1)" + limit, has: "key: header_address\n      name: X-Forwarded-For"},

@@ -239,6 +239,7 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 	name, args := words[0], words[1:]
 	name, _, _ = strings.Cut(name, "(")
 	plugin, serves := c.webroots[strings.Join(args, " ")]
+	trap := c.raisers[line]
 	switch {
 	case name == "use-service" && serves && err != nil:
 		return nil, err
@@ -246,6 +247,10 @@ func (c *converter) httpRequest(s *section, l *convert.Listener, line *directive
 		return c.serveChallenges(line, when, plugin)
 	case name == "use-service" && !slices.Contains(args, "prometheus-exporter"):
 		return nil, unable("Pharos has no equivalent of this HAProxy service")
+	case trap != nil && trap.trap && err != nil:
+		return nil, err
+	case trap != nil && trap.trap:
+		return c.trapRules(trap, l, words, when)
 	case c.sideEffect(line, name):
 		return nil, nil
 	case name == "cache-use" && err == nil:
