@@ -119,6 +119,9 @@ func proxyListener(l registry.Listener, addresses []netip.Addr, line logLine) pr
 			Certificates: t.Certificates, StrictSNI: t.StrictSNI, MinVersion: tls.Version(t.MinVersion), Ciphers: t.Ciphers, ALPN: t.ALPN,
 			NoPostQuantum: !*t.PostQuantum, ClientAuth: tls.ClientAuth(t.ClientAuth), ClientCA: []byte(t.ClientCA),
 		}
+		for _, e := range t.IgnoreClientErrors {
+			out.TLS.IgnoreErrors = append(out.TLS.IgnoreErrors, tls.ClientError(e))
+		}
 		out.Revoked = revoked.Config{PEM: []byte(t.ClientCRL), Files: t.ClientCRLFiles}
 	}
 	return out

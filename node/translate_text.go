@@ -66,6 +66,7 @@ var variables = map[registry.Variable]step.Variable{
 	registry.VariableResponseHeader:      step.ResponseHeader,
 
 	registry.VariableCertificateStatus: step.CertificateStatus,
+	registry.VariableCertificateError:  step.CertificateError,
 	registry.VariableCertificateUsed:   step.CertificateUsed,
 	registry.VariableFirstCommonName:   step.FirstCommonName,
 	registry.VariableIssuer:            step.Issuer,

@@ -26,6 +26,7 @@ type draft struct {
 	facts    *route.Facts   // These are the facts that the table's rules test.
 	splits   []*route.Split // by route; nil if the route has at most one target
 	tls      *cryptotls.Config
+	lenient  *tls.Lenient     // nil: crypto/tls verifies the clients
 	sources  *sources.Filter  // set by drafts; nil: all clients are served
 	revoked  *revoked.Lists   // set by drafts; nil: no certificate of a client is revoked
 	answers  *step.Challenges // set by drafts; nil: no authority is answered
@@ -39,6 +40,9 @@ func newDraft(l Listener, held *tls.Store) (*draft, error) {
 	var err error
 	if d.tls, err = serverTLS(l, held); err != nil {
 		return nil, fmt.Errorf("listener %s: tls: %w", l.Name, err)
+	}
+	if l.TLS != nil {
+		d.lenient = held.Lenient(*l.TLS)
 	}
 	// A normalization that decodes slashes needs a table even without routes, because it refuses some paths.
 	if len(l.Routes) == 0 && !l.Paths.Normalization.DecodesSlashes() {
@@ -92,6 +96,9 @@ func (d *draft) site(pools map[string]*servedPool, before *site.Site, seed *shed
 		Steps: d.listener.Steps, Unrouted: d.listener.Unrouted, RefusesDirect: d.listener.RefusesDirect,
 	}
 	s.HTTP.Secure, s.HTTP.Paths = d.tls != nil, d.listener.Paths.Normalization
+	if d.lenient != nil {
+		s.Examine = d.lenient.Examine
+	}
 	if c := d.listener.Clients; c != nil {
 		if s.Clients = before.Clients; s.Clients == nil || !s.Clients.Retune(*c) {
 			s.Clients = shed.NewClientLimiter(*c, seed)
@@ -304,7 +311,7 @@ func (p *Proxy) revocations(l *Listener) (*revoked.Lists, error) {
 		return nil, fmt.Errorf("listener %s: revoked certificates: %w", l.Name, err)
 	}
 	terms := *l.TLS
-	terms.Verify = lists.Verify
+	terms.Verify, terms.Revoked = lists.Verify, lists.Check
 	l.TLS = &terms
 	return lists, nil
 }

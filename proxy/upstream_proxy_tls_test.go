@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -52,6 +53,8 @@ func TestAProxyHeaderTellsOfTheClientsTLS(t *testing.T) {
 		{"bytes", ProxyV2TLS, TCP, nil, `TLSv1.3 web.example flags 1 verified false ""`},
 		{"bytes with a certificate", ProxyV2TLS, TCP, []cryptotls.Certificate{pair}, `TLSv1.3 web.example flags 7 verified true "alice"`},
 		{"HTTPS with a certificate", ProxyV2TLS, HTTPS, []cryptotls.Certificate{pair}, `TLSv1.3 web.example flags 7 verified true "alice"`},
+		{"bytes with an invented certificate", ProxyV2TLS, TCP, []cryptotls.Certificate{newIssuer(t).person("alice")}, `TLSv1.3 web.example flags 1 verified false ""`},
+		{"bytes with a certificate, where errors are ignored", ProxyV2TLS, TCP, []cryptotls.Certificate{pair}, `TLSv1.3 web.example flags 7 verified true "alice"`},
 		{"a plain header", ProxyV2, HTTPS, []cryptotls.Certificate{pair}, "no TLS"},
 		{"a client in clear", ProxyV2TLS, HTTP, nil, "no TLS"},
 	} {
@@ -62,6 +65,9 @@ func TestAProxyHeaderTellsOfTheClientsTLS(t *testing.T) {
 			if tt.protocol != HTTP {
 				config.Certificates = []tls.Certificate{web}
 				config.Listeners[0].TLS = &tls.ServerConfig{Certificates: []string{"web"}, ClientAuth: tls.OptionalClientCrt, ClientCA: roots}
+			}
+			if strings.Contains(tt.name, "invented") || strings.Contains(tt.name, "ignored") {
+				config.Listeners[0].TLS.IgnoreErrors = []tls.ClientError{tls.Untrusted}
 			}
 			var c net.Conn = dial(t, listening(start(t, config)))
 			if tt.protocol != HTTP {

@@ -28,7 +28,7 @@ func (g *generator) listener(name, vip string, port uint16) Listener {
 			t.Ciphers = nil
 		}
 		if g.shown = t.ClientAuth == ClientAuthOptional || t.ClientAuth == ClientAuthRequire; !g.shown {
-			t.ClientCA, t.ClientCRL, t.ClientCRLFiles = "", "", nil
+			t.ClientCA, t.ClientCRL, t.ClientCRLFiles, t.IgnoreClientErrors = "", "", nil, nil
 		} else if t.ClientCA == "" {
 			t.ClientCA = g.text("certificates")
 		}

@@ -308,7 +308,22 @@ type ListenerTLS struct {
 	// ClientCRLFiles are files on the nodes with more such lists, in PEM or DER. They are read again when
 	// they change; while one cannot be read, its last good version stays in use.
 	ClientCRLFiles []string `json:"client_crl_files" format:"file" max:"100"`
+	// IgnoreClientErrors are the faults of a client's certificate with which the handshake goes on, so that a route can explain them, or a server can verify the
+	// certificate by itself. auth.certificate refuses such clients, and send_proxy v2_tls reports no certificate for them. The variables still describe their certificates, and with untrusted, anybody can invent one:
+	// trust ${certificate.subject} only if ${certificate.status} is SUCCESS. With untrusted, client_ca may be absent.
+	IgnoreClientErrors []ClientError `json:"ignore_client_errors" words:"expired not_yet_valid revoked untrusted" max:"4"`
 }
+
+// ClientError is a kind of fault in the certificate of a client.
+type ClientError string
+
+// The values of ClientError.
+const (
+	ClientErrorExpired     ClientError = "expired"
+	ClientErrorNotYetValid ClientError = "not_yet_valid"
+	ClientErrorRevoked     ClientError = "revoked"
+	ClientErrorUntrusted   ClientError = "untrusted" // any other fault, such as an issuer that client_ca does not have
+)
 
 // TLSVersion is a version of TLS.
 type TLSVersion string

@@ -50,8 +50,9 @@ const (
 	VariablePEM             Variable = "certificate.pem"               // the certificate in PEM, percent-encoded
 	VariableDER             Variable = "certificate.der"               // the certificate in DER, as one line of base64
 
-	VariableCertificateStatus Variable = "certificate.status"           // SUCCESS if the client has sent a certificate, which is then valid, and NONE otherwise; empty on http
-	VariableCertificateUsed   Variable = "certificate.used"             // the same as 1 or 0
+	VariableCertificateStatus Variable = "certificate.status"           // SUCCESS for a valid certificate, NONE without one, and with ignore_client_errors a text such as FAILED:certificate has expired; empty on http
+	VariableCertificateError  Variable = "certificate.error"            // 0, or OpenSSL's number for an ignored error: 9 not yet valid, 10 expired, 18 self-signed, 21 untrusted otherwise, 23 revoked; also 0 without a certificate
+	VariableCertificateUsed   Variable = "certificate.used"             // 1 if the client has sent a certificate, and otherwise 0
 	VariableIssuer            Variable = "certificate.issuer"           // its issuer, written like the subject
 	VariableSlashedSubject    Variable = "certificate.subject_slashes"  // its subject as HAProxy writes it: /O=Example/CN=alice; a slash within a value is not escaped
 	VariableSlashedIssuer     Variable = "certificate.issuer_slashes"   // its issuer, likewise
@@ -89,7 +90,7 @@ func variables() []Variable {
 		VariableClientAddress, VariableClientPort, VariableVIPAddress, VariableVIPPort, VariableMethod, VariableScheme, VariableHost, VariablePort, VariablePath, VariableNormalizedPath, VariableDecodedPath, VariableQuery,
 		VariableTarget, VariableParameter, VariableHeader, VariableCookie, VariableRequestID, VariableTraceID, VariableListener, VariableRoute, VariablePool, VariableServer, VariableServerName, VariableServerAddress, VariableServerPort,
 		VariableNode, VariableHTTPVersion, VariableTLSVersion, VariableTLSCipher, VariableSubject, VariableCommonName, VariableFirstCommonName, VariableFingerprint, VariablePEM, VariableDER,
-		VariableCertificateStatus, VariableCertificateUsed, VariableIssuer, VariableSlashedSubject, VariableSlashedIssuer, VariableSerial,
+		VariableCertificateStatus, VariableCertificateError, VariableCertificateUsed, VariableIssuer, VariableSlashedSubject, VariableSlashedIssuer, VariableSerial,
 		VariableSHA1, VariableUpperSHA1, VariableNotBefore, VariableNotAfter, VariableShortNotBefore, VariableShortNotAfter,
 		VariableServerStatus, VariableServerSeconds, VariableConnectSeconds, VariableConnectMilliseconds, VariableServerMilliseconds, VariableDuration, VariableResponseHeader, VariableAuth,
 		VariableDate, VariableMilliseconds, VariableDecimalDate, VariableISODate, VariableHTTPDate, VariableHostGroup, VariableGroup,

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -111,6 +112,15 @@ func issue(t *testing.T, dir, name, subject string, args ...string) tls.Certific
 // echoOverTLS returns the request that the server behind an address gets. The connection begins with a preface.
 func echoOverTLS(t *testing.T, address, preface string, terms *tls.Config) string {
 	t.Helper()
+	body, err := tryOverTLS(address, preface, terms)
+	if err != nil {
+		t.Fatal(address, err)
+	}
+	return body
+}
+
+// tryOverTLS does the same as echoOverTLS, and returns an error if the request is refused.
+func tryOverTLS(address, preface string, terms *tls.Config) (string, error) {
 	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{
 		TLSClientConfig: terms, DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
@@ -123,14 +133,14 @@ func echoOverTLS(t *testing.T, address, preface string, terms *tls.Config) strin
 	}}
 	response, err := client.Get("https://a.example/")
 	if err != nil {
-		t.Fatal(address, err)
+		return "", err
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
-	if err != nil || response.StatusCode != http.StatusOK {
-		t.Fatal(address, response.Status, err)
+	if response.StatusCode != http.StatusOK {
+		return "", errors.New(response.Status)
 	}
-	return string(body)
+	return string(body), err
 }
 
 // Renewals leave the issuers of earlier years in such files.

@@ -51,7 +51,7 @@ func (w *crew) tlsLoop() *secure.Loop {
 func (r *relay) shake() {
 	r.phase = shaking
 	r.crew.loop.Disarm(&r.timer)
-	r.front.tls = r.crew.tlsLoop().Accept(r.client.conn, &secure.Acceptor{Config: r.site.TLS, Accepted: r.secured, Failed: r.notSecured})
+	r.front.tls = r.crew.tlsLoop().Accept(r.client.conn, &secure.Acceptor{Config: r.site.TLS, Examine: r.site.Examine, Accepted: r.secured, Failed: r.notSecured})
 	said := r.said
 	r.said, r.client.bytes = nil, 0 // from now on, these are the data within TLS
 	if len(said) > 0 {

@@ -152,6 +152,14 @@ func (v *view) TLS() *tls.ConnectionState {
 	return &v.tls
 }
 
+// CertificateError implements [step.Request].
+func (v *view) CertificateError() int {
+	if c, encrypted := v.x.front.(interface{ CertificateError() int }); encrypted {
+		return c.CertificateError()
+	}
+	return 0
+}
+
 // Trusted implements [step.Request].
 func (v *view) Trusted() bool {
 	h := &v.x.site.HTTP

@@ -199,8 +199,9 @@ func (w *worker) begin(l *listener.Listener, conn engine.Conn, slot clientSlot) 
 		return s
 	}
 	return w.tls.Accept(conn, &secure.Acceptor{
-		Config: at.TLS,
-		Urgent: l.Probe,
+		Config:  at.TLS,
+		Examine: at.Examine,
+		Urgent:  l.Probe,
 		Accepted: func(c engine.Conn, state tls.ConnectionState) engine.Handler {
 			l.Secured(state.DidResume)
 			s := w.admit(l, c)

@@ -5,6 +5,7 @@ package site
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"net/netip"
 	"time"
 
@@ -47,6 +48,8 @@ type Site struct {
 	// Clients limits the connections of one client; nil means no limit. The limit on
 	// the rate of requests is checked by a step.
 	Clients *shed.ClientLimiter
+	// Examine verifies the certificate of a client after the handshake, as in secure.Acceptor; nil means that TLS has done so.
+	Examine func(tls.ConnectionState) ([][]*x509.Certificate, int)
 	// Openings limits the rate of one client's new connections of HTTP; nil means no limit.
 	Openings *shed.ClientLimiter
 	// Bans has the clients that routes have banned; nil means that no route bans.

@@ -50,6 +50,8 @@ func (a *asked) ID() []byte                { return []byte("5f1d") }
 func (a *asked) Trusted() bool             { return false }
 func (a *asked) TLS() *tls.ConnectionState { return a.state }
 
+func (a *asked) CertificateError() int { return 0 }
+
 func (a *asked) Normalization() route.Normalization { return a.paths }
 
 func (a *asked) Names() Names { return Names{Node: "n1", Listener: "https", Route: "shop"} }

@@ -77,6 +77,8 @@ type Request interface {
 	Names() Names
 	// TLS is the state of the client's connection; nil: it is not encrypted.
 	TLS() *tls.ConnectionState
+	// CertificateError is OpenSSL's number for a fault of the client's certificate that the listener has ignored, or 0.
+	CertificateError() int
 	// Onward is the request as the steps before this one have changed it.
 	Onward() Onward
 }

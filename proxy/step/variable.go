@@ -60,6 +60,7 @@ const (
 	PEM
 	DER
 	CertificateStatus
+	CertificateError
 	CertificateUsed
 	Issuer
 	SlashedSubject
@@ -174,7 +175,7 @@ func (f *filling) appendUnfiltered(dst []byte, p *Piece) []byte {
 			return appendMark(dst, p)
 		}
 		if state := r.TLS(); state != nil {
-			return appendTLS(dst, p.Variable, state)
+			return appendTLS(dst, p.Variable, state, r.CertificateError())
 		}
 	}
 	return dst

@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"fmt"
+	"strconv"
 )
 
 // These are the formats in which nginx and HAProxy write the times of a certificate.
@@ -16,9 +17,17 @@ const (
 	shortTime   = "060102150405Z"
 )
 
-// appendTLS appends what is known of the client's TLS connection.
-func appendTLS(dst []byte, v Variable, state *tls.ConnectionState) []byte {
+// certificateFaults has OpenSSL's texts for the numbers of Request.CertificateError.
+var certificateFaults = map[int]string{
+	9: "certificate is not yet valid", 10: "certificate has expired", 18: "self-signed certificate",
+	21: "unable to verify the first certificate", 23: "certificate revoked",
+}
+
+// appendTLS appends what is known of the client's TLS connection. fault is its Request.CertificateError.
+func appendTLS(dst []byte, v Variable, state *tls.ConnectionState, fault int) []byte {
 	switch v {
+	case CertificateError:
+		return strconv.AppendInt(dst, int64(fault), 10)
 	case TLSVersion:
 		return append(append(dst, "TLSv1."...), byte('0'+state.Version-tls.VersionTLS10))
 	case TLSCipher:
@@ -43,7 +52,10 @@ func appendTLS(dst []byte, v Variable, state *tls.ConnectionState) []byte {
 		return appendSlashedName(dst, shown.Subject.Names)
 	case SlashedIssuer:
 		return appendSlashedName(dst, shown.Issuer.Names)
-	case CertificateStatus: // An invalid certificate ends the handshake.
+	case CertificateStatus:
+		if fault != 0 {
+			return append(append(dst, "FAILED:"...), certificateFaults[fault]...)
+		}
 		return append(dst, "SUCCESS"...)
 	case CertificateUsed:
 		return append(dst, '1')

@@ -74,11 +74,15 @@ func (s *Store) Server(c ServerConfig) (*tls.Config, error) {
 	if c.NoPostQuantum {
 		v.curves = classicCurves()
 	}
+	optional, required := tls.VerifyClientCertIfGiven, tls.RequireAndVerifyClientCert
+	if l := s.Lenient(c); l != nil {
+		optional, required, v.config.Verify = tls.RequestClientCert, tls.RequireAnyClientCert, l.verify
+	}
 	switch c.ClientAuth {
 	case OptionalClientCrt:
-		v.clientAuth = tls.VerifyClientCertIfGiven
+		v.clientAuth = optional
 	case RequireClientCert:
-		v.clientAuth = tls.RequireAndVerifyClientCert
+		v.clientAuth = required
 	}
 	v.laidOut.Store(v.layOut(held, nil))
 	return &tls.Config{
@@ -172,8 +176,12 @@ func (c ServerConfig) clientCertificates() bool {
 	return c.ClientAuth == OptionalClientCrt || c.ClientAuth == RequireClientCert
 }
 
-// Distrusts reports whether c verifies clients without an authority that an earlier configuration had.
+// Distrusts reports whether c verifies clients without an authority that an earlier configuration had, or refuses
+// an error that it ignored.
 func (c ServerConfig) Distrusts(earlier ServerConfig) bool {
+	if slices.ContainsFunc(earlier.IgnoreErrors, func(e ClientError) bool { return !slices.Contains(c.IgnoreErrors, e) }) {
+		return true
+	}
 	if !c.clientCertificates() || bytes.Equal(c.ClientCA, earlier.ClientCA) {
 		return false
 	}
@@ -197,6 +205,9 @@ func (c ServerConfig) policy() [sha256.Size]byte {
 	ciphers := slices.Sorted(slices.Values(c.Ciphers))
 	for _, part := range []string{string(auth), string(version), strings.Join(ciphers, ","), string(c.ClientCA)} {
 		_, _ = fmt.Fprintf(h, "%d:%s", len(part), part)
+	}
+	if len(c.IgnoreErrors) > 0 { // Other listeners must keep the hash that older nodes have for them.
+		_, _ = fmt.Fprint(h, slices.Sorted(slices.Values(c.IgnoreErrors)))
 	}
 	return [sha256.Size]byte(h.Sum(nil))
 }

@@ -29,7 +29,9 @@ func (c ServerConfig) validate() error {
 	switch {
 	case !c.clientCertificates() && len(c.ClientCA) > 0:
 		f.Add("client_ca", "is used with client_auth %q or %q only", OptionalClientCrt, RequireClientCert)
-	case c.clientCertificates() && len(c.ClientCA) == 0:
+	case !c.clientCertificates() && len(c.IgnoreErrors) > 0:
+		f.Add("ignore_client_errors", "is used with client_auth %q or %q only", OptionalClientCrt, RequireClientCert)
+	case c.clientCertificates() && len(c.ClientCA) == 0 && !slices.Contains(c.IgnoreErrors, Untrusted):
 		f.Add("client_ca", "is required with client_auth %q, to verify the certificates of clients", c.ClientAuth)
 	}
 	return f.Err()

@@ -11,6 +11,7 @@ listeners:
       ciphers: [TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256]
       post_quantum: false
       client_auth: optional
+      ignore_client_errors: [expired, revoked]
       client_ca: |
         -----BEGIN CERTIFICATE-----
         MIIBizCCATGgAwIBAgIUWte7cVmdOs877q+r4uCH1B54fC4wCgYIKoZIzj0EAwIw

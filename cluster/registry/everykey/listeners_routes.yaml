@@ -31,7 +31,7 @@
               X-User-Fingerprint: ${certificate.fingerprint}
               X-User-Certificate: ${certificate.pem}
               X-User-DER: ${certificate.der}
-              X-User-Verified: ${certificate.status} ${certificate.used}
+              X-User-Verified: ${certificate.status} ${certificate.error} ${certificate.used}
               X-User-Issuer: ${certificate.issuer} ${certificate.serial}
               X-User-Names: ${certificate.subject_slashes} ${certificate.issuer_slashes}
               X-User-SHA1: ${certificate.sha1} ${certificate.sha1_upper}

@@ -197,6 +197,7 @@ listeners:
         QDa0TJXG8i4yNkrNpuKViY9JDkOHoDppIHvp5QIhAIN58OUesdPGBr84MD2FOShN
         EkmgV18EpZ5pJV4qelF2
         -----END CERTIFICATE-----
+      ignore_client_errors: [expired, revoked]
     hsts: {max_age: 8760h, include_subdomains: true, preload: true}
     http2: false
     trusted_sources: ["10.0.0.0/8", "2001:db8::/32"]
@@ -497,7 +498,7 @@ listeners:
               X-User-SHA1: "${certificate.sha1} ${certificate.sha1_upper}"
               X-User-Valid-From: "${certificate.not_before} ${certificate.not_before_short}"
               X-User-Valid-Until: "${certificate.not_after} ${certificate.not_after_short}"
-              X-User-Verified: "${certificate.status} ${certificate.used}"
+              X-User-Verified: "${certificate.status} ${certificate.error} ${certificate.used}"
           response_headers:
             set:
               X-Served-By: "${node} ${listener} ${route} ${pool} ${server} ${server.name} ${server.address} ${server.port}"

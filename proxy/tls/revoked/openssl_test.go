@@ -46,7 +46,7 @@ func TestAListOfVersion1FromOpenSSL(t *testing.T) {
 		t.Fatal(err)
 	}
 	for serial, want := range map[int64]error{7: ErrRevoked, 8: nil} {
-		if err := l.check(shown(ca.client(t, serial), ca.cert)); !errors.Is(err, want) {
+		if err := l.Check(shown(ca.client(t, serial), ca.cert)); !errors.Is(err, want) {
 			t.Errorf("certificate %d: %v, want %v", serial, err, want)
 		}
 	}

@@ -214,7 +214,7 @@ var (
 // Verify is for the field VerifyConnection of [tls.Config], which is called for resumed sessions
 // as well.
 func (l *Lists) Verify(state tls.ConnectionState) error {
-	err := l.check(&state)
+	err := l.Check(&state)
 	if err != nil {
 		// A client that keeps reconnecting must not fill the log.
 		if now := time.Now().Unix(); l.logged.Swap(now) != now {
@@ -225,9 +225,9 @@ func (l *Lists) Verify(state tls.ConnectionState) error {
 	return err
 }
 
-// check returns an error unless one of the chains is good. A client without a certificate has
+// Check returns an error unless one of the chains is good. A client without a certificate has
 // none: whether it needs one is not decided here.
-func (l *Lists) check(state *tls.ConnectionState) (err error) {
+func (l *Lists) Check(state *tls.ConnectionState) (err error) {
 	for _, chain := range state.VerifiedChains {
 		if err = l.checkChain(chain); err == nil {
 			return nil
@@ -266,7 +266,7 @@ var Revoked = &step.Reason{Word: "certificate-revoked", Kind: "http_request_deni
 
 // Request implements [step.Step]: it checks each request, since a list may have changed after the handshake.
 func (l *Lists) Request(r step.Request) step.Result {
-	if state := r.TLS(); state != nil && l.check(state) != nil {
+	if state := r.TLS(); state != nil && l.Check(state) != nil {
 		return step.Result{Refusal: step.Refusal{Status: 403, Reason: Revoked}}
 	}
 	return step.Result{}

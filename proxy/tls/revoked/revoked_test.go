@@ -285,7 +285,7 @@ func TestAListThatChanges(t *testing.T) {
 			save(step.file)
 			time.Sleep(3 * time.Second)
 			synctest.Wait()
-			if err := l.check(client); !errors.Is(err, step.want) {
+			if err := l.Check(client); !errors.Is(err, step.want) {
 				t.Errorf("%s: %v, want %v", step.name, err, step.want)
 			}
 			if got := strings.Join(keeper.Warnings(), "; "); (got == "") != (step.warn == "") || !strings.Contains(got, step.warn) {
@@ -317,7 +317,7 @@ func BenchmarkCheck(b *testing.B) {
 	client := shown(ca.client(b, 3), ca.cert)
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := l.check(client); err != nil {
+		if err := l.Check(client); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -328,9 +328,7 @@ func (c *converter) bindTerms(l *convert.Listener, b bind) {
 		if verify == "optional" {
 			t.ClientAuth = registry.ClientAuthOptional
 		}
-		if args["crt-ignore-err"] != nil || args["ca-ignore-err"] != nil {
-			c.account.Say(b.line, convert.Lost, "Pharos fails the handshake if the client certificate is invalid, while HAProxy ignores the error: renew such certificates")
-		}
+		c.ignoreErrors(t, b.line, last("crt-ignore-err"), last("ca-ignore-err"))
 		if !mixed { // Otherwise, apply refuses the document until the operator has chosen the authorities.
 			t.ClientCA = c.authorities(authorities, &l.Comments, "tls")
 		}

@@ -3,7 +3,6 @@ package haproxy
 import (
 	"cmp"
 	"reflect"
-	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/convert"
@@ -77,21 +76,20 @@ func askSubject(line *directive.Directive, when *formula, deny action) []*rule {
 
 // testCertificate reads a condition on the client's certificate. It returns nil for others.
 func (c *converter) testCertificate(words []string) (*formula, error) {
-	var holds *formula
+	if words[0] == "ssl_c_verify" && c.ignoresErrors() {
+		with, err := c.comparison(words[1:])
+		if err != nil {
+			return nil, err
+		}
+		return testError(with)
+	}
 	switch strings.Join(words, " ") {
 	case "ssl_c_used", "ssl_c_used 1", "ssl_c_used -m bool", "ssl_fc_has_crt", "ssl_fc_has_crt -m bool":
-		holds = newAtom(atom{on: certified})
+		return newAtom(atom{on: certified}), nil
 	case "ssl_c_verify 0", "ssl_c_verify eq 0", "ssl_c_verify -m int 0":
-		holds = newAtom(atom{on: secure}) // A certificate with a fault ends the handshake.
-	default:
-		return nil, nil
+		return newAtom(atom{on: secure}), nil // A certificate with a fault ends the handshake.
 	}
-	if c.anyLine("ignores errors", func(d *directive.Directive) bool {
-		return slices.Contains(d.Words, "ca-ignore-err") || slices.Contains(d.Words, "crt-ignore-err")
-	}) {
-		return nil, unable("Pharos fails the handshake if the client certificate is invalid, so no rule sees such a client")
-	}
-	return holds, nil
+	return nil, nil
 }
 
 // knownOfCertificates returns what the listener says of these subjects.
@@ -113,6 +111,9 @@ func (b *builder) knownOfCertificates(a *atom) truth {
 // askCertificate returns the rules for a deny whose condition holds only for clients without a certificate, or nil.
 // Where clients have the choice, the routes ask for one. Other listeners know the answer.
 func (c *converter) askCertificate(line *directive.Directive, when *formula, deny action) []*rule {
+	if c.ignoresErrors() {
+		return nil // auth.certificate would also refuse the invalid certificates that these rules admit.
+	}
 	if mentions(when, certifiedAs) {
 		return askSubject(line, when, deny)
 	}

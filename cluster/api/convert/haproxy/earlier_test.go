@@ -106,7 +106,7 @@ func TestKeywordsGetTheirVerdict(t *testing.T) {
 		{name: "the client's destination", rules: own + "option transparent", lost: "a listener can forward only to the servers of a pool, not to the client's original destination address"},
 		{name: "checkcache", rules: own + "option checkcache", lost: "Pharos does not block cacheable responses that set a cookie"},
 		{name: "NetScaler", rules: "bind :81 accept-netscaler-cip 1", lost: "NetScaler"},
-		{name: "certificates that are not valid", rules: "bind :443 ssl crt a.pem ca-file a.pem verify optional crt-ignore-err all", lost: "while HAProxy ignores the error"},
+		{name: "certificates that are not valid", rules: "bind :443 ssl crt a.pem ca-file a.pem verify optional crt-ignore-err 26", lost: "Pharos can ignore only the dates"},
 		{name: "no ALPN", rules: "bind :443 ssl crt a.pem no-alpn", has: "http2: false"},
 		{name: "settings of the process", rules: "global\nno-quic\nanonkey 1\nstats-file f\nwurfl-cache-size 1"},
 	})

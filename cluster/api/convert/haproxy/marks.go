@@ -35,5 +35,8 @@ func (b *builder) fillMarks(s string) string {
 	if len(b.l.AcceptProxy) > 0 {
 		named = "${vip.port}"
 	}
+	if t := b.l.TLS; t != nil && len(t.IgnoreClientErrors) > 0 {
+		s = strings.ReplaceAll(s, verifyMark, "${certificate.error}")
+	}
 	return fillMarks(s, named, own, b.bind.tls)
 }

@@ -315,10 +315,14 @@ func (c *converter) allClientCertificates(socket *socket, t *registry.ListenerTL
 	}
 	differ := false
 	wants := map[*server]registry.ClientAuth{}
+	var lenient []*server
 	for _, v := range socket.servers {
 		var own registry.ListenerTLS
 		c.clientCertificates(v.scope, &own)
 		wants[v] = own.ClientAuth
+		if len(own.IgnoreClientErrors) > 0 {
+			lenient = append(lenient, v)
+		}
 		differ = differ || own.ClientAuth != t.ClientAuth
 		switch {
 		case t.ClientCA == "":
@@ -334,6 +338,14 @@ func (c *converter) allClientCertificates(socket *socket, t *registry.ListenerTL
 	}
 	if differ {
 		t.ClientAuth = registry.ClientAuthOptional
+	}
+	if len(lenient) < len(socket.servers) { // The other servers would get invented certificates.
+		for _, v := range lenient {
+			c.Say(v.get("ssl_verify_client"), convert.Lost, "all server blocks on a port share the same verification, and the others refuse untrusted certificates: give this one its own port")
+		}
+		if t.IgnoreClientErrors = nil; len(lenient) > 0 && t.ClientCA == "" && !slices.ContainsFunc(socket.servers, func(v *server) bool { return wants[v] != "" && !slices.Contains(lenient, v) }) {
+			t.ClientAuth, t.ClientCRLFiles = "", nil
+		}
 	}
 	for v, auth := range wants {
 		v.certificate = differ && auth == registry.ClientAuthRequire
@@ -352,10 +364,9 @@ func (c *converter) clientCertificates(at *scope, t *registry.ListenerTLS) {
 		t.ClientAuth = registry.ClientAuthRequire
 	case "optional":
 		t.ClientAuth = registry.ClientAuthOptional
-	case "off":
-		return
+	case "optional_no_ca":
+		t.ClientAuth, t.IgnoreClientErrors = registry.ClientAuthOptional, []registry.ClientError{registry.ClientErrorUntrusted}
 	default:
-		c.Say(d, convert.Lost, "Pharos always verifies a certificate that a client presents")
 		return
 	}
 	if crl := at.get("ssl_crl"); crl != nil && !strings.ContainsFunc(crl.Arg(1), unicode.IsControl) {
@@ -364,7 +375,9 @@ func (c *converter) clientCertificates(at *scope, t *registry.ListenerTLS) {
 	}
 	ca := cmp.Or(at.get("ssl_client_certificate"), at.get("ssl_trusted_certificate"))
 	if ca == nil {
-		c.Say(d, convert.Lost, "there is no ssl_client_certificate")
+		if len(t.IgnoreClientErrors) == 0 {
+			c.Say(d, convert.Lost, "there is no ssl_client_certificate")
+		}
 		return
 	}
 	data, err := c.draft.ReadFile(c.pathOf(ca.Arg(1)))

@@ -2,6 +2,7 @@ package secure
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"net/netip"
 
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
@@ -23,6 +24,8 @@ type Conn struct {
 	in    []byte // data from the engine; valid during the present call
 	held  []byte // data that is kept while paused; the raw connection is paused as well
 	frame frame
+
+	examined *examined // nil: crypto/tls has verified the peer
 
 	// unsent has data that is not encrypted yet. During the handshake, this is
 	// all data passed to Send. After it, this is the data that is collected
@@ -243,7 +246,27 @@ func (c *Conn) Local() netip.AddrPort { return engine.LocalOf(c.raw) }
 
 // ConnectionState returns the result of the handshake. It must not be called
 // before Opened.
-func (c *Conn) ConnectionState() tls.ConnectionState { return c.tls.ConnectionState() }
+func (c *Conn) ConnectionState() tls.ConnectionState {
+	state := c.tls.ConnectionState()
+	if c.examined != nil {
+		state.VerifiedChains = c.examined.chains
+	}
+	return state
+}
+
+// examined is the result of [Acceptor.Examine].
+type examined struct {
+	chains [][]*x509.Certificate
+	fault  int
+}
+
+// CertificateError returns the number of the fault that [Acceptor.Examine] has found, or 0.
+func (c *Conn) CertificateError() int {
+	if c.examined == nil {
+		return 0
+	}
+	return c.examined.fault
+}
 
 // end releases the connection's buffers and its handler.
 func (c *Conn) end() {

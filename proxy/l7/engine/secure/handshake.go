@@ -268,6 +268,11 @@ func (c *Conn) settle(h *handshake) {
 		c.shake = nil
 		return
 	}
+	if h.accept != nil && h.accept.Examine != nil {
+		c.examined = new(examined)
+		c.examined.chains, c.examined.fault = h.accept.Examine(state)
+		state.VerifiedChains = c.examined.chains
+	}
 	h.count(func(n *Counts) {
 		if state.DidResume {
 			n.resumed.Add(1)

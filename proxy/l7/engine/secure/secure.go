@@ -12,6 +12,7 @@ package secure
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"net/netip"
 	"time"
 
@@ -68,6 +69,9 @@ func (l *Loop) Close() { l.turns.close() }
 // Acceptor has the settings for accepted connections.
 type Acceptor struct {
 	Config *tls.Config
+	// Examine verifies the client's certificate after a handshake that has not done so. It returns the chains of a valid
+	// certificate, or a number for its fault. It may be nil.
+	Examine func(tls.ConnectionState) (chains [][]*x509.Certificate, fault int)
 	// Accepted makes the handler of a connection after a successful handshake.
 	// It is called on the connection's loop. state has the server name, the
 	// protocol (ALPN) and the client's certificate.

@@ -1,0 +1,72 @@
+package haproxy
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/api/convert"
+	"github.com/pharos-lb/pharos/cluster/api/convert/directive"
+	"github.com/pharos-lb/pharos/cluster/registry"
+)
+
+// This file is about clients whose certificates are invalid, and which HAProxy serves all the same.
+
+// ignorable has the kinds of errors for the values of crt-ignore-err. Anybody can make a self-signed
+// certificate, so a listener that ignores this error loses nothing by ignoring all untrusted ones.
+var ignorable = map[string][]registry.ClientError{
+	"all": {registry.ClientErrorExpired, registry.ClientErrorNotYetValid, registry.ClientErrorRevoked, registry.ClientErrorUntrusted},
+	"9":   {registry.ClientErrorNotYetValid}, "X509_V_ERR_CERT_NOT_YET_VALID": {registry.ClientErrorNotYetValid},
+	"10": {registry.ClientErrorExpired}, "X509_V_ERR_CERT_HAS_EXPIRED": {registry.ClientErrorExpired},
+	"18": {registry.ClientErrorUntrusted}, "X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT": {registry.ClientErrorUntrusted},
+	"23": {registry.ClientErrorRevoked}, "X509_V_ERR_CERT_REVOKED": {registry.ClientErrorRevoked},
+}
+
+// ignoreErrors converts the options crt-ignore-err and ca-ignore-err of a bind, whose values may be empty.
+func (c *converter) ignoreErrors(t *registry.ListenerTLS, bind *directive.Directive, ofLeaf, ofAuthority string) {
+	if ofLeaf == "" && ofAuthority == "" {
+		return
+	}
+	unknown := ofAuthority != ""
+	for value := range strings.FieldsFuncSeq(ofLeaf, func(r rune) bool { return r == ',' }) {
+		t.IgnoreClientErrors, unknown = append(t.IgnoreClientErrors, ignorable[value]...), unknown || ignorable[value] == nil
+	}
+	t.IgnoreClientErrors = slices.Compact(slices.Sorted(slices.Values(t.IgnoreClientErrors)))
+	if slices.Contains(t.IgnoreClientErrors, registry.ClientErrorUntrusted) {
+		c.account.Say(bind, convert.Converted, "anybody can connect with an invented certificate, as in HAProxy: do not trust its names unless ${certificate.error} is 0")
+	} else if unknown {
+		c.account.Say(bind, convert.Lost, "Pharos can ignore only the dates and the revocation of a client's own certificate, or all errors: see tls.ignore_client_errors")
+	}
+}
+
+// ignoresErrors reports whether any bind serves clients with invalid certificates.
+func (c *converter) ignoresErrors() bool {
+	return c.anyLine("ignores errors", func(d *directive.Directive) bool {
+		return slices.Contains(d.Words, "ca-ignore-err") || slices.Contains(d.Words, "crt-ignore-err")
+	})
+}
+
+// testError reads a condition on ssl_c_verify. It asks HAProxy's comparison about each number that Pharos can report.
+func testError(with comparison) (*formula, error) {
+	for _, v := range with.values {
+		if !slices.Contains([]string{"0", "1", "9", "10", "18", "23", "eq", "gt", "ge", "lt", "le"}, v) {
+			return nil, unable("Pharos tells only the errors 9, 10, 18 and 23 from the others: see ${certificate.error}")
+		}
+	}
+	var texts []text
+	if with.way == "" {
+		with.way = "int"
+	}
+	for _, number := range []string{"0", "9", "10", "18", "21", "23"} {
+		holds, err := with.decide("ssl_c_verify", number)
+		if err != nil {
+			return nil, err
+		}
+		if holds.op == always {
+			texts = append(texts, text{how: equal, text: number})
+		}
+	}
+	if len(texts) == 0 {
+		return &formula{op: never}, nil
+	}
+	return newAtom(atom{on: templated, name: "${certificate.error}", texts: texts}), nil
+}

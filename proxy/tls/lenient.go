@@ -1,0 +1,103 @@
+package tls
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pharos-lb/pharos/proxy/tls/revoked"
+)
+
+// ClientError is a kind of fault in the certificate of a client.
+type ClientError string
+
+// The kinds.
+const (
+	Expired     ClientError = "expired"
+	NotYetValid ClientError = "not_yet_valid"
+	Revoked     ClientError = "revoked"
+	Untrusted   ClientError = "untrusted" // It stands for all other faults.
+)
+
+// flaw is a fault with its number in OpenSSL's x509_vfy.h, by which applications know it.
+type flaw struct {
+	kind   ClientError
+	number int
+}
+
+// Lenient verifies the certificates of clients for a listener that ignores some of their errors. crypto/tls
+// verifies all or nothing, so it only checks that such a client has the key of its certificate.
+type Lenient struct {
+	config      ServerConfig
+	authorities *x509.CertPool
+	now         func() time.Time
+}
+
+// Lenient returns the verifier for a valid configuration, or nil if that ignores no errors.
+func (s *Store) Lenient(c ServerConfig) *Lenient {
+	if len(c.IgnoreErrors) == 0 {
+		return nil
+	}
+	authorities, _ := parsePool(c.ClientCA)
+	if authorities == nil {
+		authorities = x509.NewCertPool() // Otherwise, the authorities of the system would count.
+	}
+	return &Lenient{config: c, authorities: authorities, now: s.now}
+}
+
+// Examine returns the chains of a client's certificate if it is valid. Otherwise it returns OpenSSL's number for
+// its gravest fault. It returns neither for a client without a certificate.
+func (l *Lenient) Examine(state tls.ConnectionState) (chains [][]*x509.Certificate, number int) {
+	chains, flaws := l.examine(state)
+	if len(flaws) > 0 {
+		return nil, flaws[0].number
+	}
+	return chains, 0
+}
+
+// verify is for the field VerifyConnection of [tls.Config], which is called for resumed sessions as well.
+func (l *Lenient) verify(state tls.ConnectionState) error {
+	_, flaws := l.examine(state)
+	for _, f := range flaws {
+		if !slices.Contains(l.config.IgnoreErrors, f.kind) {
+			return fmt.Errorf("tls: the client's certificate is %s", f.kind)
+		}
+	}
+	return nil
+}
+
+// examine returns all faults, the gravest first. An expired certificate is verified as of its last moment, so
+// that an ignored date does not hide a forgery or a revocation.
+func (l *Lenient) examine(state tls.ConnectionState) (chains [][]*x509.Certificate, flaws []flaw) {
+	if len(state.PeerCertificates) == 0 {
+		return nil, nil
+	}
+	leaf := state.PeerCertificates[0]
+	options := x509.VerifyOptions{Roots: l.authorities, Intermediates: x509.NewCertPool(), CurrentTime: l.now(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+	for _, c := range state.PeerCertificates[1:] {
+		options.Intermediates.AddCert(c)
+	}
+	if options.CurrentTime.After(leaf.NotAfter) {
+		options.CurrentTime, flaws = leaf.NotAfter, []flaw{{Expired, 10}}
+	} else if options.CurrentTime.Before(leaf.NotBefore) {
+		options.CurrentTime, flaws = leaf.NotBefore, []flaw{{NotYetValid, 9}}
+	}
+	chains, err := leaf.Verify(options)
+	if state.VerifiedChains = chains; err == nil && l.config.Revoked != nil {
+		err = l.config.Revoked(&state)
+	}
+	gravest := flaw{Untrusted, 21}
+	switch {
+	case err == nil:
+		return chains, flaws
+	case errors.Is(err, revoked.ErrRevoked):
+		gravest = flaw{Revoked, 23}
+	case bytes.Equal(leaf.RawIssuer, leaf.RawSubject):
+		gravest.number = 18
+	}
+	return nil, append([]flaw{gravest}, flaws...)
+}
