@@ -31,7 +31,7 @@ type Trial struct {
 	names  *resolve.Resolver
 	routes trialRoutes
 	inner  map[netip.AddrPort]string // See addInnerListeners.
-	traps  map[string][]string       // These routes ban their clients, by listener. The trial itself bans nobody.
+	traps  map[string]trap           // The trial itself bans nobody: see Bans.
 
 	applying sync.Mutex // It keeps older addresses of host names from being applied after newer ones.
 }
@@ -57,16 +57,12 @@ func NewTrial(c registry.Config, logger *slog.Logger) (*Trial, error) {
 	if err != nil {
 		return nil, err
 	}
-	traps := map[string][]string{}
-	for _, l := range c.Listeners {
-		for i := range l.Routes {
-			if r := &l.Routes[i]; r.Ban > 0 {
-				traps[l.Name] = append(traps[l.Name], r.Name)
-			}
-		}
-	}
 	c = forTrial(c)
 	inner := addInnerListeners(&c)
+	traps, err := trapsOf(c, p)
+	if err != nil {
+		return nil, err
+	}
 	return &Trial{config: c, inner: inner, traps: traps, logger: logger, proxy: p, names: resolve.New(resolve.Config{
 		Lookup: resolve.NewSystem("/etc/hosts", "/etc/resolv.conf").Look, Save: func([]resolve.Known) {}, Logger: logger,
 	})}, nil
@@ -83,7 +79,7 @@ func forTrial(c registry.Config) registry.Config {
 		l := &c.Listeners[i]
 		l.Routes = slices.Clone(l.Routes)
 		for j := range l.Routes {
-			l.Routes[j].Mirror, l.Routes[j].Cache, l.Routes[j].Ban = nil, nil, 0
+			l.Routes[j].Mirror, l.Routes[j].Cache = nil, nil
 		}
 	}
 	c.Pools = slices.Clone(c.Pools)
@@ -92,7 +88,7 @@ func forTrial(c registry.Config) registry.Config {
 		if h := p.HealthCheck; h != nil && len(h.Command) > 0 {
 			p.HealthCheck = nil
 		}
-		if p.Balance != registry.BalanceActivePassive { // Passive servers must get no requests.
+		if p.Balance != registry.BalanceActivePassive { // Such a pool is not meant to have clients on several servers.
 			p.Balance, p.Hash = registry.BalanceRoundRobin, registry.Hash{}
 		}
 		p.Outlier, p.MaxFails, p.FailTimeout = nil, 0, 0 // A client that provokes errors must get them every time.
@@ -173,6 +169,9 @@ func (t *Trial) apply(ctx context.Context) error {
 	for i := range pc.Listeners {
 		l := &pc.Listeners[i]
 		l.Addresses, l.HTTP.Log = []netip.AddrPort{netip.AddrPortFrom(trialAddress, 0)}, false
+		for j := range l.Routes {
+			l.Routes[j].Ban = 0
+		}
 		if strings.HasSuffix(l.Name, innerSuffix) {
 			continue
 		}
@@ -189,17 +188,6 @@ func (t *Trial) apply(ctx context.Context) error {
 		}
 	}
 	return t.proxy.Apply(ctx, pc)
-}
-
-// Bans reports whether a route with a ban would take a request of a stranger. It sends nothing. host is the name in the
-// TLS handshake, and head is the head of the request in HTTP/1.1.
-func (t *Trial) Bans(at TrialListener, host string, head []byte) bool {
-	traps := t.traps[at.Name]
-	if len(traps) == 0 {
-		return false
-	}
-	e, err := t.proxy.Explain(proxy.Inquiry{To: at.Address, From: netip.MustParseAddr("203.0.113.1"), Name: host, Head: head})
-	return err == nil && slices.Contains(traps, e.Route)
 }
 
 // Unhealthy returns the servers that fail their health checks.

@@ -34,6 +34,7 @@ type issuer struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 	last int64
+	ago  time.Duration // It issues certificates as if it were this much earlier.
 }
 
 func newIssuer(t *testing.T) *issuer {
@@ -54,7 +55,7 @@ func (c *issuer) issue(template *x509.Certificate) cryptotls.Certificate {
 		c.t.Fatal(err)
 	}
 	c.last++
-	template.SerialNumber, template.NotBefore, template.NotAfter = big.NewInt(c.last), time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
+	template.SerialNumber, template.NotBefore, template.NotAfter = big.NewInt(c.last), time.Now().Add(-time.Hour-c.ago), time.Now().Add(time.Hour-c.ago)
 	by, signs := c.cert, c.key
 	if by == nil {
 		by, signs = template, key

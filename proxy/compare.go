@@ -122,7 +122,7 @@ func (s *stage) play(i int, r recent.Request, vip netip.Addr, met bool) (to Dest
 		return Destination{Listener: l.Name, Answer: "the listener speaks " + string(l.Protocol)}, false, nil
 	}
 	if s.set[i] == nil {
-		made, err := s.p.scene(l)
+		made, err := s.p.scene(l, route.ByFacts)
 		if err != nil {
 			return Destination{}, false, err
 		}
@@ -183,8 +183,8 @@ func originOf(address string) string {
 	return scheme + "://" + host
 }
 
-// scene builds a listener's site with only the parts that decide where requests go.
-func (p *Proxy) scene(l Listener) (*scene, error) {
+// scene builds a listener's site with only the parts that decide where requests go. match returns the conditions that a route has there.
+func (p *Proxy) scene(l Listener, match func(route.Rule) route.Rule) (*scene, error) {
 	secure := l.Protocol == HTTPS
 	l.TLS, l.Clients, l.Sources, l.Revoked, l.AcceptProxy, l.Steps, l.Others = nil, nil, sources.Lists{}, revoked.Config{}, nil, nil, Others{}
 	l.ConnectionRoutes, l.FirstBytes, l.Openings = nil, nil, nil
@@ -199,7 +199,7 @@ func (p *Proxy) scene(l Listener) (*scene, error) {
 	var facts []string
 	for i := range l.Routes {
 		r := &l.Routes[i]
-		r.Match = route.ByFacts(r.Match)
+		r.Match = match(r.Match)
 		for _, f := range r.Match.Headers {
 			if !slices.Contains(facts, f.Name) {
 				facts = append(facts, f.Name)

@@ -1,8 +1,8 @@
 package proxy
 
 import (
+	"bufio"
 	cryptotls "crypto/tls"
-	"encoding/pem"
 	"errors"
 	"io"
 	"net/http"
@@ -23,7 +23,7 @@ func TestAnIgnoredErrorGivesAClientNoRights(t *testing.T) {
 	config := oneHTTPS(t, func(http.ResponseWriter, *http.Request) {})
 	l := &config.Listeners[0]
 	l.TLS.ClientAuth, l.TLS.IgnoreErrors = tls.OptionalClientCrt, []tls.ClientError{tls.Untrusted}
-	l.TLS.ClientCA = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: authority.cert.Raw})
+	l.TLS.ClientCA = authority.pem()
 	l.Routes = []Route{{
 		Name: "staff", Match: route.Rule{Path: "/staff", PathKind: route.Exact}, Targets: []Target{{Pool: config.Pools[0].Name}},
 		Steps: []step.Step{&auth.Certificates{CommonNames: []string{"alice"}, Header: "X-User"}},
@@ -65,5 +65,28 @@ func TestAnIgnoredErrorGivesAClientNoRights(t *testing.T) {
 	}
 	if _, err := io.ReadAll(open); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Error("the connection with the invented certificate is still open")
+	}
+}
+
+// The authority is younger than the certificate's end, as after a renewal with the same key.
+func TestAnExpiredCertificateCanStillBeRevoked(t *testing.T) {
+	ca := newIssuer(t)
+	ca.ago = 48 * time.Hour
+	alice := ca.person("alice")
+	config := oneHTTPS(t, func(http.ResponseWriter, *http.Request) {})
+	terms := config.Listeners[0].TLS
+	terms.ClientAuth, terms.ClientCA, terms.IgnoreErrors = tls.RequireClientCert, ca.pem(), []tls.ClientError{tls.Expired}
+	p := start(t, config)
+	ca.apply(p, config)
+	client := trusting(config)
+	client.Certificates = []cryptotls.Certificate{alice}
+	open := cryptotls.Client(dial(t, listening(p)), client)
+	in := bufio.NewReader(open)
+	for _, status := range []int{http.StatusOK, http.StatusForbidden} {
+		_, _ = io.WriteString(open, "HEAD / HTTP/1.1\r\nHost: web.example\r\n\r\n") // The read fails if this has failed.
+		if res, err := http.ReadResponse(in, &http.Request{Method: http.MethodHead}); err != nil || res.StatusCode != status {
+			t.Fatalf("got %v, %v, want %d", res, err, status)
+		}
+		ca.apply(p, config, alice)
 	}
 }

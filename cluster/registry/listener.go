@@ -308,9 +308,10 @@ type ListenerTLS struct {
 	// ClientCRLFiles are files on the nodes with more such lists, in PEM or DER. They are read again when
 	// they change; while one cannot be read, its last good version stays in use.
 	ClientCRLFiles []string `json:"client_crl_files" format:"file" max:"100"`
-	// IgnoreClientErrors are the faults of a client's certificate with which the handshake goes on, so that a route can explain them, or a server can verify the
-	// certificate by itself. auth.certificate refuses such clients, and send_proxy v2_tls reports no certificate for them. The variables still describe their certificates, and with untrusted, anybody can invent one:
-	// trust ${certificate.subject} only if ${certificate.status} is SUCCESS. With untrusted, client_ca may be absent.
+	// IgnoreClientErrors are errors in a client's certificate that do not end the handshake. A route can then explain the error, or a server can verify the
+	// certificate by itself. auth.certificate refuses such a client, and send_proxy v2_tls says that it has no certificate. But the variables describe its
+	// certificate, and with untrusted, anybody can invent one: trust ${certificate.subject} only if ${certificate.status} is SUCCESS.
+	// With untrusted, client_ca may be absent. If a certificate is revoked after the handshake, requests on that connection get 403 in any case.
 	IgnoreClientErrors []ClientError `json:"ignore_client_errors" words:"expired not_yet_valid revoked untrusted" max:"4"`
 }
 
@@ -340,7 +341,7 @@ type ClientAuth string
 // The values of ClientAuth.
 const (
 	ClientAuthNone     ClientAuth = "none"
-	ClientAuthOptional ClientAuth = "optional" // verified if there is one
+	ClientAuthOptional ClientAuth = "optional" // clients may show none; one that is shown is verified, see ignore_client_errors
 	ClientAuthRequire  ClientAuth = "require"
 )
 

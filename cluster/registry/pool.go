@@ -24,9 +24,9 @@ const (
 	BalanceLatency    Balance = "latency"     // the faster of two random servers
 	// The first server in the list that works and is below its max_requests, whatever its weight. A request tries 16 servers at most.
 	BalanceFirst Balance = "first"
-	// One server gets all work, and the others wait, as the nodes of a database cluster with one writer need it. If it fails or is
-	// drained, the first server in the list that works becomes active, and stays so when the old one is back. Backups are chosen last. It needs a health_check.
-	// All nodes use the server that the cluster's leader has chosen, also after a restart. A node that finds this server down uses another one meanwhile.
+	// One server gets all work, and the others wait. It is for a database cluster with one writer, and needs a health_check. If the active server fails or is
+	// drained, the first server in the list that works takes over, and stays active when the old one recovers. Backups are chosen last.
+	// All nodes of Pharos use the server that their leader has chosen, also after a restart. A node that finds this server down uses another one meanwhile.
 	BalanceActivePassive Balance = "active_passive"
 )
 

@@ -57,10 +57,10 @@ type Route struct {
 	LogFields map[string]string `json:"log_fields" keys:"name" max:"32"`
 
 	Limits []RouteLimit `json:"limits" max:"8"` // limits for each client of the route
-	// Ban makes the route a trap, for paths that only scanners ask for. The route answers as usual, and all nodes then refuse
-	// the client's address at this listener for this long, with 403. exempt and ipv6_prefix of client_limit apply. Any web page can make its
+	// Ban makes the route a trap, for paths that only scanners ask for. The route answers as usual. For this long, all nodes then answer
+	// 403 to the client's address at this listener. The listener's client_limit.exempt and client_limit.ipv6_prefix also apply to these bans. Any web page can make its
 	// visitors ask for such a path, and many people can share one address, so keep the time short. Bans are kept in memory, which has room for 25,000 of them,
-	// and a node that starts later does not know them. All bans end when the listener's longest ban is shortened or removed.
+	// and a node that starts later does not know them. All bans end when the listener's longest ban is shortened or removed, or when ipv6_prefix changes.
 	Ban time.Duration `json:"ban" range:"1s..168h"`
 	// MaxBody replaces the listener's limits.body, and may be higher or lower. It is in bytes, and 0 means unlimited.
 	MaxBody *int64 `json:"max_body" range:"0..1099511627776"`
@@ -96,6 +96,16 @@ type Route struct {
 	Compress *Compress `json:"compress"` // compresses responses, in place of the listener's; with Pool, Split or Files
 	Cache    *Cache    `json:"cache"`    // answers from memory; with Pool or Split
 	WAF      *WAF      `json:"waf"`      // looks for attacks, in place of the listener's; with Pool, Split or Files
+}
+
+// Bans reports whether a route of the listener has a ban.
+func (l *Listener) Bans() bool {
+	for i := range l.Routes {
+		if l.Routes[i].Ban > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // Need is how many servers of a pool must work, as seen by the node that handles the request. Only servers

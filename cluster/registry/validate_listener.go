@@ -41,7 +41,7 @@ func (c *checker) listener(p string, l Listener) {
 		c.add(p+".direct_clients", "is refuse, so nobody could connect: list the proxies in front in accept_proxy or, with HTTP, in trusted_sources")
 	}
 	if l.ClientLimit != nil {
-		c.clientLimit(p+".client_limit", l.Protocol, *l.ClientLimit)
+		c.clientLimit(p+".client_limit", l.Protocol, *l.ClientLimit, l.Bans())
 	}
 	c.serverNames(p, l)
 	c.firstBytes(p, l)
@@ -81,7 +81,8 @@ func (c *checker) serverNames(p string, l Listener) {
 	}
 }
 
-func (c *checker) clientLimit(p string, protocol Protocol, l ClientLimit) {
+// clientLimit checks the limit of a listener. If a route bans clients, the limit may serve only to say who is exempt.
+func (c *checker) clientLimit(p string, protocol Protocol, l ClientLimit, bans bool) {
 	byName := l.Key.named()
 	switch {
 	case byName && protocol.known() && !protocol.HTTP():
@@ -97,6 +98,9 @@ func (c *checker) clientLimit(p string, protocol Protocol, l ClientLimit) {
 		c.useless(p, l, "rate only", "refusal_status") // Connections beyond the other limits are closed without an answer.
 	}
 	most := l.Connections
+	if bans {
+		most = 1
+	}
 	switch {
 	case !c.sure(p + ".connection_rate"):
 		most = 1 // its fault was reported before; do not also report that it limits nothing

@@ -142,6 +142,9 @@ func (f *proofFlags) run(cmd *cobra.Command, o *options, config api.Configuratio
 		}
 		config = found.Config
 	}
+	if f.allMethods && len(config.ActivePassive()) > 0 {
+		return errors.New("--all-methods cannot be used with balance active_passive: the old load balancer may have another active server, and both would get writes")
+	}
 	p := &proof{proofFlags: *f, entries: entries, config: config, listeners: map[*compare.Door]api.Listener{}}
 	trial, err := node.NewTrial(config, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -193,9 +196,7 @@ func (p *proof) compare(ctx context.Context, cmd *cobra.Command, o *options) err
 			route, pool, server := p.trial.Place(d.Name, a.Client, a.Header)
 			return compare.Place{Route: route, Pool: pool, Server: server}
 		},
-		Bans: func(d *compare.Door, serverName string, head []byte) bool {
-			return p.trial.Bans(node.TrialListener{Name: d.Name, Address: netip.MustParseAddrPort(d.New)}, serverName, head)
-		},
+		Bans: func(d *compare.Door, head []byte) bool { return p.trial.Bans(d.Name, d.Source, head) },
 	}
 	if p.shadow != "" {
 		return p.follow(ctx, cmd, options)
@@ -243,13 +244,14 @@ func (p *proof) findDoors(ctx context.Context, places []node.TrialListener) erro
 				Local:    p.localClient(l),
 			}
 			chosen[l.Name] = true
-			if err := reachable(ctx, d.Old); err != nil {
+			source, err := reachable(ctx, d.Old)
+			if err != nil {
 				p.result.leaveOut("listener %s: %v", l.Name, err)
 				unreachable = err
 				continue
 			}
 			p.doors = append(p.doors, d)
-			p.listeners[d] = l
+			p.listeners[d], d.Source = l, source
 		}
 	}
 	for _, l := range p.config.Listeners {
@@ -322,13 +324,14 @@ func (p *proof) listenersAt(ctx context.Context, old *url.URL) []api.Listener {
 	return same
 }
 
-func reachable(ctx context.Context, address string) error {
+// reachable connects to an address, and returns the own address of that connection.
+func reachable(ctx context.Context, address string) (netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	var d net.Dialer
 	c, err := d.DialContext(ctx, "tcp", address)
 	if err != nil {
-		return fmt.Errorf("the old load balancer cannot be reached at %s: %w", address, err)
+		return netip.Addr{}, fmt.Errorf("the old load balancer cannot be reached at %s: %w", address, err)
 	}
-	return c.Close()
+	return c.LocalAddr().(*net.TCPAddr).AddrPort().Addr().Unmap(), c.Close()
 }

@@ -285,6 +285,7 @@ func TestAComparisonAvoidsTraps(t *testing.T) {
 	}
 	s.HAProxy(file, "192.0.2.10:80")
 	document := strings.Replace(sameDocument, "    routes:\n", "    routes:\n      - {name: trap, host: trap.example, respond: {status: 403}, ban: 1h}\n", 1)
+	document = strings.Replace(document, "    routes:\n", "    allow: [192.0.2.0/24]\n    client_limit: {exempt: [10.0.0.0/8]}\n    routes:\n", 1)
 	out, err := prove(t, document, nil, "--verify", "http://192.0.2.10", "--rate", "10000")
 	if err != nil || !regexp.MustCompile(`Not sent: [1-9][0-9]* requests for routes with ban.*\n[1-9][0-9]+ requests compared: [0-9]+ agree, 0 differ`).MatchString(out) {
 		t.Errorf("%v:\n%s", err, out)

@@ -31,8 +31,8 @@ type Options struct {
 	// once. It may be nil.
 	Sending func(Request)
 	// Bans says whether the old load balancer would ban this machine for a request, which is then not sent. It gets the request's
-	// name in TLS, and its head. It may be nil.
-	Bans func(d *Door, serverName string, head []byte) bool
+	// head. It may be nil.
+	Bans func(d *Door, head []byte) bool
 }
 
 // Place is what a load balancer chose for a request. Parts that are not known are empty.
@@ -216,7 +216,7 @@ func (p *pair) compare(ctx context.Context, r Request) (Outcome, error) {
 	if out.Err = r.Check(); out.Err != nil {
 		return out, nil
 	}
-	if out.Withheld = p.Bans != nil && p.Bans(r.Door, r.serverName(), r.append(nil)); out.Withheld {
+	if out.Withheld = p.Bans != nil && p.Bans(r.Door, r.append(nil)); out.Withheld {
 		return out, nil
 	}
 	if name := r.serverName(); r.Door != p.door || r.Door.TLS && name != p.serverName {

@@ -24,6 +24,8 @@ type Door struct {
 	// Local is the address from which programs on the new load balancer's machine come. If it is valid, the PROXY header
 	// names it in place of a loopback address.
 	Local netip.Addr
+	// Source is the address from which this machine connects to Old. It is for Options.Bans.
+	Source netip.Addr
 }
 
 // Request is a request that is sent to both load balancers.

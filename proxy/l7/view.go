@@ -3,6 +3,7 @@ package l7
 import (
 	"bytes"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/binary"
 	"encoding/hex"
 	"math/rand/v2"
@@ -153,11 +154,13 @@ func (v *view) TLS() *tls.ConnectionState {
 }
 
 // CertificateError implements [step.Request].
-func (v *view) CertificateError() int {
-	if c, encrypted := v.x.front.(interface{ CertificateError() int }); encrypted {
+func (v *view) CertificateError() (int, [][]*x509.Certificate) {
+	if c, encrypted := v.x.front.(interface {
+		CertificateError() (int, [][]*x509.Certificate)
+	}); encrypted {
 		return c.CertificateError()
 	}
-	return 0
+	return 0, nil
 }
 
 // Trusted implements [step.Request].

@@ -15,7 +15,7 @@ type Active struct {
 
 // activity is what a pool with [balance.ActivePassive] remembers between two views.
 type activity struct {
-	own     string
+	own     *Server // nil: none was chosen yet
 	agreed  string
 	fresh   bool // The pool has not used the agreed server since it was agreed on.
 	follows bool // See FollowCluster.
@@ -49,10 +49,11 @@ func (p *Pool) activate(v *view, candidates []balance.Candidate) {
 	if a.agreed != p.spec.Active {
 		a.agreed, a.fresh = p.spec.Active, true
 	}
-	place := func(name string) int {
-		return slices.IndexFunc(v.members, func(m Member) bool { return m.Name == name })
+	agreed := slices.IndexFunc(v.members, func(m Member) bool { return m.Name == a.agreed })
+	if agreed >= 0 && v.standings[agreed] == doubtful { // After a restart, one failed check must not move the clients for good.
+		candidates[agreed].Pending = true
 	}
-	preferred := []int{place(a.own), place(a.agreed)}
+	preferred := []int{heirOf(a.own, v.members), agreed}
 	if a.fresh || a.follows {
 		slices.Reverse(preferred)
 	}
@@ -62,9 +63,27 @@ func (p *Pool) activate(v *view, candidates []balance.Candidate) {
 	if at < 0 {
 		return
 	}
-	own := v.members[at].Name
-	if a.own != "" && a.own != own {
-		p.log.Warn("another server is active now", "server", own, "before", a.own)
+	own := v.members[at].Server
+	if a.own != nil && a.own.Name != own.Name {
+		p.log.Warn("another server is active now", "server", own.Name, "before", a.own.Name)
 	}
-	a.own, a.fresh, v.active.Own = own, a.fresh && own != a.agreed, own
+	a.own, a.fresh, v.active.Own = own, a.fresh && at != agreed, own.Name
+}
+
+// heirOf returns the index of the member that stands for a server, or -1. The server may have got another name, or its host
+// name may have got another address. s may be nil.
+func heirOf(s *Server, members []Member) int {
+	if s == nil {
+		return -1
+	}
+	for _, same := range []func(Member) bool{
+		func(m Member) bool { return m.Name == s.Name },
+		func(m Member) bool { return m.Address == s.Address },
+		func(m Member) bool { return s.Host != "" && m.Host == s.Host && m.Address.Port() == s.Address.Port() },
+	} {
+		if i := slices.IndexFunc(members, same); i >= 0 {
+			return i
+		}
+	}
+	return -1
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/health"
 )
 
-// Each step is a word: +a and -a are checks that find a up or down, =a is a decision of the cluster, ~a drains a,
+// Each step is a word: +a and -a are checks that find a up or down, ?a is a single failed check, =a is a decision of the cluster, ~a drains a, @a renames b to a,
 // and >a expects that requests go to a and to no other server. The backup c comes first in the list.
 func TestOneServerIsActive(t *testing.T) {
 	for name, steps := range map[string]string{
@@ -24,11 +24,13 @@ func TestOneServerIsActive(t *testing.T) {
 		"a node returns to the cluster's server":         "=a +a +b -a >b +a follow >a -a >b +a >a",
 		"a drain moves the clients for good":             "+a +b ~a >b ~ >b",
 		"only the active server is tried when all fail":  "+a +b -a -c -b >b +a >a",
+		"one failed check after a start moves nothing":   "=b +a ?b >b +b >b",
+		"a new name moves nothing":                       "=b +a +b @x >x +x >x",
 		"the agreed server has gone":                     "=gone +a +b >a",
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := spec(true, c, a, b)
-			s.Balance.Algorithm, s.Health.Fall, s.Health.Rise, s.CutBackups = balance.ActivePassive, 1, 1, true
+			s.Balance.Algorithm, s.Health.Fall, s.Health.Rise, s.CutBackups = balance.ActivePassive, 2, 1, true
 			p := New("db", quiet, func() {})
 			if rest, agreed := strings.CutPrefix(steps, "="); agreed {
 				s.Active, steps, _ = strings.Cut(rest, " ")
@@ -36,8 +38,13 @@ func TestOneServerIsActive(t *testing.T) {
 			p.Update(filled(s))
 			for i, step := range strings.Fields(steps) {
 				switch server := step[1:]; step[0] {
-				case '+', '-':
-					p.Observe(p.Members()[p.view.Load().names[server]].Server, step[0] == '+', "", time.Now())
+				case '+', '-', '?':
+					for range map[byte]int{'+': 1, '-': 2, '?': 1}[step[0]] {
+						p.Observe(p.Members()[p.view.Load().names[server]].Server, step[0] == '+', "", time.Now())
+					}
+				case '@':
+					s.Servers[2].Name = server
+					p.Update(filled(s))
 				case '=':
 					s.Active = server
 					p.Update(filled(s))

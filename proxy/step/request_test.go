@@ -2,6 +2,7 @@ package step
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"net/netip"
 	"strings"
 	"time"
@@ -50,7 +51,7 @@ func (a *asked) ID() []byte                { return []byte("5f1d") }
 func (a *asked) Trusted() bool             { return false }
 func (a *asked) TLS() *tls.ConnectionState { return a.state }
 
-func (a *asked) CertificateError() int { return 0 }
+func (a *asked) CertificateError() (int, [][]*x509.Certificate) { return 0, nil }
 
 func (a *asked) Normalization() route.Normalization { return a.paths }
 

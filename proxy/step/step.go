@@ -15,6 +15,7 @@ package step
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"net/netip"
 	"time"
 
@@ -78,7 +79,8 @@ type Request interface {
 	// TLS is the state of the client's connection; nil: it is not encrypted.
 	TLS() *tls.ConnectionState
 	// CertificateError is OpenSSL's number for a fault of the client's certificate that the listener has ignored, or 0.
-	CertificateError() int
+	// If only the dates are wrong, chains lead to its authorities. They prove nothing, and serve to find a revocation.
+	CertificateError() (number int, chains [][]*x509.Certificate)
 	// Onward is the request as the steps before this one have changed it.
 	Onward() Onward
 }

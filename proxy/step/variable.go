@@ -175,7 +175,8 @@ func (f *filling) appendUnfiltered(dst []byte, p *Piece) []byte {
 			return appendMark(dst, p)
 		}
 		if state := r.TLS(); state != nil {
-			return appendTLS(dst, p.Variable, state, r.CertificateError())
+			fault, _ := r.CertificateError()
+			return appendTLS(dst, p.Variable, state, fault)
 		}
 	}
 	return dst

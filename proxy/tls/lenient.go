@@ -49,12 +49,12 @@ func (s *Store) Lenient(c ServerConfig) *Lenient {
 	return &Lenient{config: c, authorities: authorities, now: s.now}
 }
 
-// Examine returns the chains of a client's certificate if it is valid. Otherwise it returns OpenSSL's number for
-// its gravest fault. It returns neither for a client without a certificate.
+// Examine returns OpenSSL's number for the gravest fault of a client's certificate, or 0. It also returns the chains if
+// the certificate is valid, or if only its dates are wrong, since a later revocation must still find it.
 func (l *Lenient) Examine(state tls.ConnectionState) (chains [][]*x509.Certificate, number int) {
 	chains, flaws := l.examine(state)
 	if len(flaws) > 0 {
-		return nil, flaws[0].number
+		return chains, flaws[0].number
 	}
 	return chains, 0
 }
@@ -70,21 +70,21 @@ func (l *Lenient) verify(state tls.ConnectionState) error {
 	return nil
 }
 
-// examine returns all faults, the gravest first. An expired certificate is verified as of its last moment, so
-// that an ignored date does not hide a forgery or a revocation.
+// examine returns all faults, the gravest first. A certificate with wrong dates is verified without them, so
+// that an ignored date does not hide a forgery, a revocation or an expired authority.
 func (l *Lenient) examine(state tls.ConnectionState) (chains [][]*x509.Certificate, flaws []flaw) {
 	if len(state.PeerCertificates) == 0 {
 		return nil, nil
 	}
-	leaf := state.PeerCertificates[0]
+	leaf := *state.PeerCertificates[0]
 	options := x509.VerifyOptions{Roots: l.authorities, Intermediates: x509.NewCertPool(), CurrentTime: l.now(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
 	for _, c := range state.PeerCertificates[1:] {
 		options.Intermediates.AddCert(c)
 	}
 	if options.CurrentTime.After(leaf.NotAfter) {
-		options.CurrentTime, flaws = leaf.NotAfter, []flaw{{Expired, 10}}
+		leaf.NotAfter, flaws = options.CurrentTime, []flaw{{Expired, 10}}
 	} else if options.CurrentTime.Before(leaf.NotBefore) {
-		options.CurrentTime, flaws = leaf.NotBefore, []flaw{{NotYetValid, 9}}
+		leaf.NotBefore, flaws = options.CurrentTime, []flaw{{NotYetValid, 9}}
 	}
 	chains, err := leaf.Verify(options)
 	if state.VerifiedChains = chains; err == nil && l.config.Revoked != nil {

@@ -227,8 +227,10 @@ func (l *Lists) Verify(state tls.ConnectionState) error {
 
 // Check returns an error unless one of the chains is good. A client without a certificate has
 // none: whether it needs one is not decided here.
-func (l *Lists) Check(state *tls.ConnectionState) (err error) {
-	for _, chain := range state.VerifiedChains {
+func (l *Lists) Check(state *tls.ConnectionState) error { return l.checkChains(state.VerifiedChains) }
+
+func (l *Lists) checkChains(chains [][]*x509.Certificate) (err error) {
+	for _, chain := range chains {
 		if err = l.checkChain(chain); err == nil {
 			return nil
 		}
@@ -266,7 +268,15 @@ var Revoked = &step.Reason{Word: "certificate-revoked", Kind: "http_request_deni
 
 // Request implements [step.Step]: it checks each request, since a list may have changed after the handshake.
 func (l *Lists) Request(r step.Request) step.Result {
-	if state := r.TLS(); state != nil && l.Check(state) != nil {
+	state := r.TLS()
+	if state == nil {
+		return step.Result{}
+	}
+	chains := state.VerifiedChains
+	if fault, ofFaulty := r.CertificateError(); fault != 0 {
+		chains = ofFaulty
+	}
+	if l.checkChains(chains) != nil {
 		return step.Result{Refusal: step.Refusal{Status: 403, Reason: Revoked}}
 	}
 	return step.Result{}

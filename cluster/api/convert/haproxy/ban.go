@@ -255,7 +255,7 @@ func (c *converter) banOf(line *directive.Directive, limit *rate, rest *formula)
 // note says what differs for the rules that read the mark.
 func (b *ban) note() string {
 	if slices.ContainsFunc(b.raisers, func(r *banRule) bool { return r.trap }) {
-		return "routes with ban replace this rule: banned clients get 403 for each request, further requests do not extend a ban, and each listener has its own bans"
+		return "routes with ban replace this rule: banned clients get 403 for each request, further requests do not extend a ban, each listener has its own bans, and networks in client_limit.exempt are never banned"
 	}
 	return "the ban is part of the limit, which refuses banned clients with its own status; further requests do not extend a ban, and each listener or route has its own bans"
 }

@@ -11,13 +11,11 @@ import (
 
 // This file is about clients whose certificates are invalid, and which HAProxy serves all the same.
 
-// ignorable has the kinds of errors for the values of crt-ignore-err. Anybody can make a self-signed
-// certificate, so a listener that ignores this error loses nothing by ignoring all untrusted ones.
+// ignorable has the kinds of errors for the values of crt-ignore-err.
 var ignorable = map[string][]registry.ClientError{
 	"all": {registry.ClientErrorExpired, registry.ClientErrorNotYetValid, registry.ClientErrorRevoked, registry.ClientErrorUntrusted},
 	"9":   {registry.ClientErrorNotYetValid}, "X509_V_ERR_CERT_NOT_YET_VALID": {registry.ClientErrorNotYetValid},
 	"10": {registry.ClientErrorExpired}, "X509_V_ERR_CERT_HAS_EXPIRED": {registry.ClientErrorExpired},
-	"18": {registry.ClientErrorUntrusted}, "X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT": {registry.ClientErrorUntrusted},
 	"23": {registry.ClientErrorRevoked}, "X509_V_ERR_CERT_REVOKED": {registry.ClientErrorRevoked},
 }
 

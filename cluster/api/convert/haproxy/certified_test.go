@@ -21,6 +21,7 @@ func TestRulesOnTheCertificatesOfClients(t *testing.T) {
 		{name: "a choice by it", rules: bind + "optional\nuse_backend a if { ssl_c_used }", has: `{text: "${certificate.used}", equals: "1"}`},
 		{name: "faults that pass", rules: bind + "optional crt-ignore-err all\nuse_backend a if { ssl_c_verify 0 }", has: "${certificate.error}"},
 		{name: "only expired certificates pass", rules: bind + "required crt-ignore-err 10", has: "ignore_client_errors: [expired]"},
+		{name: "self-signed certificates pass, but no others", rules: bind + "required crt-ignore-err 18", lost: "Pharos can ignore only the dates"},
 		{name: "faults of the authority pass", rules: bind + "required ca-ignore-err all", lost: "Pharos can ignore only the dates"},
 		{name: "a fault that has no number here", rules: bind + "optional crt-ignore-err all\nuse_backend a if { ssl_c_verify 26 }", lost: "only the errors 9, 10, 18 and 23"},
 		{name: "the subject", rules: "http-request set-header X-A %[ssl_c_s_dn(,0,rfc2253)]", has: "${certificate.subject}"},

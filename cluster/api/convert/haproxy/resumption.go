@@ -25,6 +25,10 @@ type resumption struct {
 // that forwards TLS can see the sessions.
 func (c *converter) keepSessions() {
 	for _, r := range c.resumptions {
+		if r.pool.Balance == registry.BalanceActivePassive {
+			c.account.Say(r.line, convert.NotNeeded, "all clients get the same server")
+			continue
+		}
 		users := slices.DeleteFunc(slices.Clone(c.draft.Listeners), func(l *convert.Listener) bool { return !slices.Contains(l.Pools(), r.pool.Name) })
 		if r.pool.Encrypts() || slices.ContainsFunc(users, func(l *convert.Listener) bool { return !c.canForwardTLS(l) }) {
 			r.pool.Balance, r.pool.Hash.Name = registry.BalanceSourceHash, ""

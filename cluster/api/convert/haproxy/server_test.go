@@ -142,6 +142,7 @@ func TestLessUsualServersAndBinds(t *testing.T) {
 		{name: "a backup that keeps its clients", rules: own + "stick on dst\nserver s 192.0.2.8:80\nserver t 192.0.2.9:80 backup", lost: "only with a health check"},
 		{name: "no failback", rules: own + "stick on dst\nserver s 192.0.2.8:80 check\nserver t 192.0.2.9:80 check backup", has: "balance: active_passive"},
 		{name: "no failback by a constant", rules: own + "option allbackups\nstick on int(1)\ndefault-server check backup\nserver s 192.0.2.8:80\nserver t 192.0.2.9:80", has: "balance: active_passive"},
+		{name: "no failback beside TLS sessions", rules: "listen db\nmode tcp\nbind :81\nstick on dst\nstick on payload_lv(43,1)\nserver s 192.0.2.8:80 check\nserver t 192.0.2.9:80 check", has: "balance: active_passive"},
 		{name: "no failback for some", rules: own + "stick on dst if { src 10.0.0.0/8 }\nserver s 192.0.2.8:80 check\nserver t 192.0.2.9:80 check", lost: "only some clients"},
 		{name: "each host on a server", rules: own + "stick on hdr(host)\nserver s 192.0.2.8:80\nserver t 192.0.2.9:80", has: "header_hash"},
 		{name: "a stick that says nothing", rules: own + "stick none\nserver s 192.0.2.8:80", lost: "HAProxy also rejects this line"},

@@ -115,6 +115,7 @@ func TestTheOutcomeDependsOnTheValueAndThePlace(t *testing.T) {
 		{"rules for suites", "ssl_ciphers ECDHE-RSA-AES256-SHA:HIGH", "SECURE PROXY", kept, "!ciphers:"},
 		{"a command for OpenSSL", "ssl_conf_command MinProtocol TLSv1.3", "SECURE PROXY", lost, ""},
 		{"a key with a passphrase", "ssl_certificate_key parts/locked.txt", "listen 443 ssl; ssl_certificate a.crt; ssl_password_file p; PROXY", lost, ""},
+		{"no intermediate CAs, and any issuer", "ssl_verify_depth 0", "SECURE ssl_verify_client optional_no_ca; ssl_client_certificate ca.crt; PROXY", lost, "! ignore_client_errors:"},
 		{"no intermediate CAs", "ssl_verify_depth 0", "SECURE ssl_verify_client on; ssl_client_certificate ca.crt; PROXY", lost, "! client_ca:"},
 		{"revocations without their CA", "ssl_crl /a.crl", "SECURE ssl_verify_client on; ssl_client_certificate missing.crt; PROXY", kept, "client_crl_files"},
 		{"old TLS to servers", "proxy_ssl_protocols TLSv1", "location / { proxy_pass https://a; }", lost, ""},

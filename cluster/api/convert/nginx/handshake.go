@@ -54,9 +54,9 @@ func (c *converter) verifyDepth(at *scope, t *registry.ListenerTLS) {
 	const anyDepth = "Pharos accepts client certificates from all intermediate CAs below tls.client_ca"
 	d, verify := at.get("ssl_verify_depth"), at.value("ssl_verify_client")
 	switch {
-	case d == nil || verify != "on" && verify != "optional":
+	case d == nil || !slices.Contains([]string{"on", "optional", "optional_no_ca"}, verify):
 	case d.Arg(1) == "0":
-		t.ClientCA = ""
+		t.ClientCA, t.IgnoreClientErrors = "", nil
 		c.Say(d, convert.Lost, anyDepth+": add tls.client_ca by hand if that is safe")
 	default:
 		c.Say(d, convert.Converted, anyDepth)

@@ -316,12 +316,16 @@ func (c *converter) allClientCertificates(socket *socket, t *registry.ListenerTL
 	differ := false
 	wants := map[*server]registry.ClientAuth{}
 	var lenient []*server
+	var withoutCA *server
 	for _, v := range socket.servers {
 		var own registry.ListenerTLS
 		c.clientCertificates(v.scope, &own)
 		wants[v] = own.ClientAuth
 		if len(own.IgnoreClientErrors) > 0 {
 			lenient = append(lenient, v)
+			if own.ClientCA == "" {
+				withoutCA = v
+			}
 		}
 		differ = differ || own.ClientAuth != t.ClientAuth
 		switch {
@@ -338,6 +342,9 @@ func (c *converter) allClientCertificates(socket *socket, t *registry.ListenerTL
 	}
 	if differ {
 		t.ClientAuth = registry.ClientAuthOptional
+	}
+	if withoutCA != nil && t.ClientCA != "" {
+		c.Say(withoutCA.get("ssl_verify_client"), convert.Lost, "all server blocks on a port share the same client CAs, so this one would trust the clients of another: give it its own port")
 	}
 	if len(lenient) < len(socket.servers) { // The other servers would get invented certificates.
 		for _, v := range lenient {

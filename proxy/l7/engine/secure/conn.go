@@ -248,7 +248,7 @@ func (c *Conn) Local() netip.AddrPort { return engine.LocalOf(c.raw) }
 // before Opened.
 func (c *Conn) ConnectionState() tls.ConnectionState {
 	state := c.tls.ConnectionState()
-	if c.examined != nil {
+	if c.examined != nil && c.examined.fault == 0 {
 		state.VerifiedChains = c.examined.chains
 	}
 	return state
@@ -260,12 +260,12 @@ type examined struct {
 	fault  int
 }
 
-// CertificateError returns the number of the fault that [Acceptor.Examine] has found, or 0.
-func (c *Conn) CertificateError() int {
+// CertificateError returns the results of [Acceptor.Examine], if there is one.
+func (c *Conn) CertificateError() (fault int, chains [][]*x509.Certificate) {
 	if c.examined == nil {
-		return 0
+		return 0, nil
 	}
-	return c.examined.fault
+	return c.examined.fault, c.examined.chains
 }
 
 // end releases the connection's buffers and its handler.

@@ -271,7 +271,7 @@ func (c *Conn) settle(h *handshake) {
 	if h.accept != nil && h.accept.Examine != nil {
 		c.examined = new(examined)
 		c.examined.chains, c.examined.fault = h.accept.Examine(state)
-		state.VerifiedChains = c.examined.chains
+		state = c.ConnectionState()
 	}
 	h.count(func(n *Counts) {
 		if state.DidResume {

@@ -69,8 +69,8 @@ func (l *Loop) Close() { l.turns.close() }
 // Acceptor has the settings for accepted connections.
 type Acceptor struct {
 	Config *tls.Config
-	// Examine verifies the client's certificate after a handshake that has not done so. It returns the chains of a valid
-	// certificate, or a number for its fault. It may be nil.
+	// Examine verifies the client's certificate after a handshake that has not done so. It returns the certificate's
+	// chains, and a number for its fault. The chains count as verified only if that is 0. Examine may be nil.
 	Examine func(tls.ConnectionState) (chains [][]*x509.Certificate, fault int)
 	// Accepted makes the handler of a connection after a successful handshake.
 	// It is called on the connection's loop. state has the server name, the
