@@ -12,7 +12,6 @@ import (
 	"github.com/pharos-lb/pharos/proxy/clock"
 	"github.com/pharos-lb/pharos/proxy/cores"
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
-	"github.com/pharos-lb/pharos/proxy/l7/engine/socket"
 )
 
 // packetLoop is a goroutine that serves UDP sockets. All sockets begin on one loop, where they share its wake-ups. A loop
@@ -28,6 +27,7 @@ type packetLoop struct {
 	due     time.Time        // No socket is due before this time. Zero means never.
 	paused  time.Duration    // This is when the loop last waited, or tried to pass a socket on.
 	pace    engine.Pace
+	batch   cores.Batch
 	in      *batch
 	events  [128]unix.EpollEvent
 	active  []*packets // These sockets have had events in this round.
@@ -67,6 +67,7 @@ func (l *packetLoop) run() {
 	// Like an event loop, it has its own thread. The drill listener-hang stops that thread, which must have no other work.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
+	defer l.batch.Set(false)
 	defer l.pace.End()
 	var events []unix.EpollEvent
 	for len(l.sockets) > 0 || l.adopt() {
@@ -138,6 +139,7 @@ func (l *packetLoop) adopt() bool {
 // If events are likely, it first polls without waiting.
 func (l *packetLoop) wait(likely bool) []unix.EpollEvent {
 	how := l.pace.Next(clock.Now())
+	l.batch.Set(how == engine.Batch)
 	if likely {
 		if events := l.epoll.poll(l.events[:], 0); len(events) > 0 {
 			return events
@@ -148,9 +150,6 @@ func (l *packetLoop) wait(likely bool) []unix.EpollEvent {
 		l.waiting.Store(false)
 		l.paused = clock.Now()
 	}()
-	if how == engine.Yield {
-		socket.Yield()
-	}
 	switch {
 	case how != engine.Rest:
 		return l.epoll.poll(l.events[:], engine.Tick)

@@ -18,11 +18,10 @@ const (
 	// With Rest, each short pause of a busy loop would wake the runtime's
 	// monitor thread many times.
 	Hold
-	// Yield is like Hold, but first the loop lets other threads have its
-	// processor (sched_yield(2)). If a client or a server runs there, the loop
-	// then finds several events, and nobody has to wake it. If no other thread
-	// waits, the call returns at once.
-	Yield
+	// Batch is like Hold, with the scheduling policy of [cores.Batch]. A
+	// sched_yield(2) before each wait would save a little more CPU time, but it gives
+	// up the rest of the loop's time slice, which delays the slowest responses.
+	Batch
 )
 
 // holdFor limits a wait that keeps the P. It is longer than a tick of the
@@ -49,9 +48,11 @@ const (
 	busyRounds = 32
 	busyGap    = 5 * time.Millisecond
 	// A busy loop is crowded while this many connections receive data within
-	// crowdWindow. With fewer connections, a yield would only add latency.
+	// crowdWindow. With fewer connections, batches would only add latency.
 	crowd       = 8
 	crowdWindow = time.Millisecond
+	// A loop stays crowded for this long, so that it seldom changes its policy.
+	crowdLasts = 20 * time.Millisecond
 	// Splicing this many bytes is about as much work as a connection that
 	// receives a message, and counts as one.
 	splicedAsOne = 32 << 10
@@ -66,7 +67,7 @@ type Pace struct {
 	window  uint32
 	began   time.Duration // beginning of the window
 	active  int           // number of connections that received data in this window
-	crowded bool
+	crowded time.Duration // The loop is crowded until this time.
 
 	worked atomic.Bool // See Worked.
 }
@@ -100,7 +101,9 @@ func (p *Pace) Worked() bool { return p.worked.Swap(false) }
 // round, with the loop's time.
 func (p *Pace) Next(now time.Duration) Wait {
 	if elapsed := now - p.began; elapsed >= crowdWindow {
-		p.crowded = time.Duration(p.active)*crowdWindow/elapsed >= crowd
+		if time.Duration(p.active)*crowdWindow/elapsed >= crowd {
+			p.crowded = now + crowdLasts
+		}
 		p.window++
 		p.began, p.active = now, 0
 	}
@@ -115,8 +118,8 @@ func (p *Pace) Next(now time.Duration) Wait {
 	switch {
 	case !p.holds:
 		return Rest
-	case p.crowded:
-		return Yield
+	case now < p.crowded:
+		return Batch
 	}
 	return Hold
 }

@@ -32,7 +32,7 @@ func TestALoopWaitsByHowMuchItHasHadToDo(t *testing.T) {
 		{"a request now and then", 1000, 10 * time.Millisecond, 1, Rest},
 		{"two clients as fast as they can", 1000, 20 * time.Microsecond, 4, Hold},
 		{"many slow clients", 1000, 4 * time.Millisecond, 20, Hold},
-		{"many fast clients", 1000, 200 * time.Microsecond, 20, Yield},
+		{"many fast clients", 1000, 200 * time.Microsecond, 20, Batch},
 	} {
 		var p Pace
 		if got := rounds(&p, tt.rounds, tt.gap, tt.connections); got != tt.want {
@@ -46,7 +46,7 @@ func TestALoopWaitsByHowMuchItHasHadToDo(t *testing.T) {
 
 func TestALoopThatSplicesMuchIsCrowded(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
-	for size, want := range map[int]Wait{64 << 10: Hold, 1 << 20: Yield} {
+	for size, want := range map[int]Wait{64 << 10: Hold, 1 << 20: Batch} {
 		var p Pace
 		var got Wait
 		for range 100 {
@@ -85,4 +85,14 @@ func TestOnlyARestHasNoLimit(t *testing.T) {
 	timers.Arm(&Timer{}, 0, 10*Tick)
 	check(0, 10*Tick, holdFor)
 	check(10*Tick-time.Millisecond, time.Millisecond, time.Millisecond)
+}
+
+func TestALoopStaysCrowdedThroughAShortLull(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	var p Pace
+	defer p.End()
+	rounds(&p, 100, time.Millisecond, 20)
+	if short, long := rounds(&p, 10, time.Millisecond, 1), rounds(&p, 20, time.Millisecond, 1); short != Batch || long != Hold {
+		t.Errorf("the waits are %d after 10 ms and %d after 30 ms, want a batch and then a hold", short, long)
+	}
 }

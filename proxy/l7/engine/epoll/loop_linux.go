@@ -41,8 +41,9 @@ type Loop struct {
 	keepAlives socket.KeepAlives
 	ports      socket.SourcePorts
 
-	pace engine.Pace
-	load atomic.Int64 // connections of the loop
+	pace  engine.Pace
+	batch cores.Batch
+	load  atomic.Int64 // connections of the loop
 }
 
 // slot is the object to which the user data in epoll refers. The generation
@@ -82,6 +83,7 @@ func New() (*Loop, error) {
 func (l *Loop) Run(done func() bool) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
+	defer l.batch.Set(false)
 	defer l.end()
 	events := make([]unix.EpollEvent, maxEvents)
 	for {
@@ -106,14 +108,12 @@ func (l *Loop) Run(done func() bool) error {
 // wait waits for events, timers and posted functions.
 func (l *Loop) wait(events []unix.EpollEvent) (int, error) {
 	how := l.pace.Next(l.now)
+	l.batch.Set(how == engine.Batch)
 	// First poll without blocking, since there are nearly always events under
 	// load.
 	n, err := l.poll(events, 0, true)
 	if n > 0 || err != nil || !l.turns.Empty() || !l.failed.Empty() {
 		return n, err
-	}
-	if how == engine.Yield {
-		socket.Yield()
 	}
 	defer l.inbox.Awake()
 	if l.inbox.Sleep() {

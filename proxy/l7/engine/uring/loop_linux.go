@@ -26,6 +26,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/proxy/clock"
+	"github.com/pharos-lb/pharos/proxy/cores"
 	"github.com/pharos-lb/pharos/proxy/endpoint"
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
 	"github.com/pharos-lb/pharos/proxy/l7/engine/socket"
@@ -51,6 +52,7 @@ type Loop struct {
 	now     time.Duration
 	wheel   *engine.Wheel
 	pace    engine.Pace
+	batch   cores.Batch
 	in      []byte
 	spares  engine.Spares
 	pipes   splice.Pipes
@@ -122,6 +124,7 @@ func New() (*Loop, error) {
 func (l *Loop) Run(done func() bool) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
+	defer l.batch.Set(false)
 	defer l.close()
 	if err := l.ring.enable(); err != nil {
 		l.end()
@@ -176,14 +179,12 @@ func (l *Loop) wait() error {
 // await prepares a wait, and returns what the loop waits for.
 func (l *Loop) await() await {
 	how := l.pace.Next(l.now)
+	l.batch.Set(how == engine.Batch)
 	// The results of instant operations are there at once, and one that has
 	// failed needs attention.
 	if l.instant || !l.turns.Empty() || !l.failed.Empty() || len(l.backlog) > 0 {
 		l.instant = false
 		return await{}
-	}
-	if how == engine.Yield && len(l.addresses) == 0 { // a dial must not wait for other threads
-		socket.Yield()
 	}
 	if l.inbox.Sleep() {
 		return await{}
