@@ -8,16 +8,12 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
-	"fmt"
 	"math/big"
-	"net/netip"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/pharos-lb/pharos/cluster/api/convert"
 	"github.com/pharos-lb/pharos/lab/compare/sandbox"
 )
 
@@ -92,19 +88,10 @@ func TestInvalidClientCertificatesDoTheSame(t *testing.T) {
 			if s == nil {
 				return
 			}
-			dir, old := t.TempDir(), oldBalancers[tt.program]
+			dir := t.TempDir()
 			issue(t, dir, "site.pem", "/CN=a.example")
 			clients := faultyClients(t, dir)
-			file, text := filepath.Join(dir, "site.conf"), fmt.Sprintf(old.file, strings.ReplaceAll(tt.site, "DIR", dir))
-			write(t, file, text)
-			s.Own(netip.MustParseAddr("192.0.2.10"))
-			s.Serve("192.0.2.20:80")
-			old.run(s, file, "192.0.2.10:443")
-			config, entries := convertedBy(t, old.read, convert.Source{Name: file, Text: []byte(text)})
-			if i := slices.IndexFunc(entries, isLost); i >= 0 {
-				t.Fatalf("lost: %+v", entries[i])
-			}
-			_, places, _ := startTrial(t, config)
+			converted := startBothForTLS(t, s, tt.program, dir, tt.site)
 			served := 0
 			for fault, shown := range clients {
 				terms := &tls.Config{InsecureSkipVerify: true, GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return shown, nil }}
@@ -112,7 +99,7 @@ func TestInvalidClientCertificatesDoTheSame(t *testing.T) {
 				if want != "" {
 					served++
 				}
-				got, err := tryOverTLS(places[0].Address.String(), "PROXY TCP4 192.0.2.10 192.0.2.10 40000 443\r\n", terms)
+				got, err := tryOverTLS(converted, "PROXY TCP4 192.0.2.10 192.0.2.10 40000 443\r\n", terms)
 				if own, differs := tt.differ[fault]; differs && !strings.Contains(got, own) || !differs && got != want {
 					t.Errorf("%s: the server gets %q behind %s, and %q behind Pharos (%v)", fault, want, tt.program, got, err)
 				}

@@ -51,21 +51,12 @@ func TestVariablesOfClientCertificatesDoTheSame(t *testing.T) {
 			if s == nil {
 				return
 			}
-			dir, old, headers := t.TempDir(), oldBalancers[program], ""
+			dir, headers := t.TempDir(), ""
 			for i, variable := range strings.Fields(tt.variables) {
 				headers += fmt.Sprintf(tt.header, i, variable)
 			}
 			issue(t, dir, "ca.pem", "/DC=example/DC=corp/CN=Staff CA")
-			file, text := filepath.Join(dir, "site.conf"), fmt.Sprintf(old.file, fmt.Sprintf(strings.ReplaceAll(tt.site, "DIR", dir), headers))
-			write(t, file, text)
-			s.Own(netip.MustParseAddr("192.0.2.10"))
-			s.Serve("192.0.2.20:80")
-			old.run(s, file, "192.0.2.10:443")
-			config, entries := convertedBy(t, old.read, convert.Source{Name: file, Text: []byte(text)})
-			if i := slices.IndexFunc(entries, isLost); i >= 0 {
-				t.Fatalf("lost: %+v", entries[i])
-			}
-			_, places, _ := startTrial(t, config)
+			converted := startBothForTLS(t, s, program, dir, fmt.Sprintf(tt.site, headers))
 			for serial, subject := range map[string]string{
 				"none":     "",
 				"0":        "/C=DE/ST=Berlin/L=Berlin/O=Example, Inc./OU=a/OU=b/CN=alice/emailAddress=alice@example.com",
@@ -80,13 +71,31 @@ func TestVariablesOfClientCertificatesDoTheSame(t *testing.T) {
 				if strings.Contains(want, "Staff CA") != (subject != "") {
 					t.Errorf("%q: behind %s, the server gets:\n%s", subject, program, want)
 				}
-				got := echoOverTLS(t, places[0].Address.String(), "PROXY TCP4 192.0.2.10 192.0.2.10 40000 443\r\n", terms)
+				got := echoOverTLS(t, converted, "PROXY TCP4 192.0.2.10 192.0.2.10 40000 443\r\n", terms)
 				if diff := cmp.Diff(strings.Split(want, "\n"), strings.Split(got, "\n")); diff != "" {
 					t.Errorf("%q (-%s +Pharos):\n%s", subject, program, diff)
 				}
 			}
 		})
 	}
+}
+
+// startBothForTLS serves a site by the old program at 192.0.2.10:443, and its conversion by Pharos, whose address it returns.
+// DIR in the site stands for the folder dir.
+func startBothForTLS(t *testing.T, s *sandbox.Sandbox, program, dir, site string) string {
+	t.Helper()
+	old := oldBalancers[program]
+	file, text := filepath.Join(dir, "site.conf"), fmt.Sprintf(old.file, strings.ReplaceAll(site, "DIR", dir))
+	write(t, file, text)
+	s.Own(netip.MustParseAddr("192.0.2.10"))
+	s.Serve("192.0.2.20:80")
+	old.run(s, file, "192.0.2.10:443")
+	config, entries := convertedBy(t, old.read, convert.Source{Name: file, Text: []byte(text)})
+	if i := slices.IndexFunc(entries, isLost); i >= 0 {
+		t.Fatalf("lost: %+v", entries[i])
+	}
+	_, places, _ := startTrial(t, config)
+	return places[0].Address.String()
 }
 
 // issue lets OpenSSL write a key and its certificate into one file. The subject may have an attribute "own", which nobody else knows.

@@ -237,6 +237,16 @@ func importing(t *testing.T, args ...string) (out string, code int) {
 	return b.String(), code
 }
 
+// startOldHAProxy runs oldHAProxy and its servers, with some more rules in its frontend.
+func startOldHAProxy(t *testing.T, s *sandbox.Sandbox, rules string) {
+	t.Helper()
+	file, text := filepath.Join(t.TempDir(), "haproxy.cfg"), strings.Replace(oldHAProxy, "bind *:80\n", "bind *:80"+rules, 1)
+	write(t, file, text)
+	s.Own(netip.MustParseAddr("192.0.2.10"))
+	s.Serve(text)
+	s.HAProxy(file, "192.0.2.10:80")
+}
+
 // Both ban the comparison after five requests. That they agree from then on says nothing of their routes.
 func TestRequestsThatLimitsRefuseAreNoProof(t *testing.T) {
 	t.Parallel()
@@ -244,19 +254,12 @@ func TestRequestsThatLimitsRefuseAreNoProof(t *testing.T) {
 	if s == nil {
 		return
 	}
-	text := strings.Replace(oldHAProxy, "bind *:80\n", `bind *:80
+	startOldHAProxy(t, s, `
   stick-table type ip size 1k expire 1h store gpc0,http_req_rate(1h)
   http-request track-sc0 src
   http-request deny if { sc0_get_gpc0 gt 0 }
   http-request deny if { sc0_http_req_rate gt 5 } { sc0_inc_gpc0 gt 0 }
-`, 1)
-	file := filepath.Join(t.TempDir(), "haproxy.cfg")
-	s.Own(netip.MustParseAddr("192.0.2.10"))
-	s.Serve(text)
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	s.HAProxy(file, "192.0.2.10:80")
+`)
 	document := strings.Replace(sameDocument, "    routes:", "    client_limit: {rate: 0.001, burst: 5, ban: 1h, refusal_status: 403}\n    routes:", 1)
 	out, err := prove(t, document, nil, "--verify", "http://192.0.2.10", "--rate", "10000")
 	if err != nil || !regexp.MustCompile(`Not compared: [1-9][0-9]+ requests that both load balancers refused because of a client limit.*\n[1-5] requests compared: [1-5] agree, 0 differ`).MatchString(out) {
@@ -271,23 +274,24 @@ func TestAComparisonAvoidsTraps(t *testing.T) {
 	if s == nil {
 		return
 	}
-	text := strings.Replace(oldHAProxy, "bind *:80\n", `bind *:80
+	startOldHAProxy(t, s, `
   stick-table type ip size 1k expire 1h store gpc0
   http-request track-sc0 src
   http-request sc-inc-gpc0(0) if { hdr(host) trap.example }
   http-request deny if { sc0_get_gpc0 gt 0 }
-`, 1)
-	file := filepath.Join(t.TempDir(), "haproxy.cfg")
-	s.Own(netip.MustParseAddr("192.0.2.10"))
-	s.Serve(text)
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	s.HAProxy(file, "192.0.2.10:80")
+`)
 	document := strings.Replace(sameDocument, "    routes:\n", "    routes:\n      - {name: trap, host: trap.example, respond: {status: 403}, ban: 1h}\n", 1)
 	document = strings.Replace(document, "    routes:\n", "    allow: [192.0.2.0/24]\n    client_limit: {exempt: [10.0.0.0/8]}\n    routes:\n", 1)
 	out, err := prove(t, document, nil, "--verify", "http://192.0.2.10", "--rate", "10000")
 	if err != nil || !regexp.MustCompile(`Not sent: [1-9][0-9]* requests for routes with ban.*\n[1-9][0-9]+ requests compared: [0-9]+ agree, 0 differ`).MatchString(out) {
 		t.Errorf("%v:\n%s", err, out)
+	}
+}
+
+func TestAComparisonSendsNoWritesToAnActivePassivePool(t *testing.T) {
+	t.Parallel()
+	document := strings.Replace(sameDocument, "  - name: shop\n", "  - name: shop\n    balance: active_passive\n    health_check: {}\n", 1)
+	if _, err := prove(t, document, nil, "--verify", "http://127.0.0.1:1", "--all-methods"); err == nil || !strings.Contains(err.Error(), "--all-methods cannot be used") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -116,6 +116,7 @@ func TestTheOutcomeDependsOnTheValueAndThePlace(t *testing.T) {
 		{"a command for OpenSSL", "ssl_conf_command MinProtocol TLSv1.3", "SECURE PROXY", lost, ""},
 		{"a key with a passphrase", "ssl_certificate_key parts/locked.txt", "listen 443 ssl; ssl_certificate a.crt; ssl_password_file p; PROXY", lost, ""},
 		{"no intermediate CAs, and any issuer", "ssl_verify_depth 0", "SECURE ssl_verify_client optional_no_ca; ssl_client_certificate ca.crt; PROXY", lost, "! ignore_client_errors:"},
+		{"any issuer", "ssl_verify_client optional_no_ca", "SECURE ssl_verify_client optional_no_ca; ssl_client_certificate ca.crt; PROXY", kept, "ignore_client_errors: [untrusted]"},
 		{"no intermediate CAs", "ssl_verify_depth 0", "SECURE ssl_verify_client on; ssl_client_certificate ca.crt; PROXY", lost, "! client_ca:"},
 		{"revocations without their CA", "ssl_crl /a.crl", "SECURE ssl_verify_client on; ssl_client_certificate missing.crt; PROXY", kept, "client_crl_files"},
 		{"old TLS to servers", "proxy_ssl_protocols TLSv1", "location / { proxy_pass https://a; }", lost, ""},
