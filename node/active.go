@@ -35,7 +35,7 @@ type activator struct {
 	self    string
 	cluster activeCluster
 	proxy   activeProxy
-	view    func() *View // A new View follows each change of a server's health, and at least one each second.
+	view    func() *View // There is a new View after each change of a server's health, and at least once a second.
 	logger  *slog.Logger
 
 	failure string // This error was logged last.

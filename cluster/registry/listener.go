@@ -341,7 +341,7 @@ type ClientAuth string
 // The values of ClientAuth.
 const (
 	ClientAuthNone     ClientAuth = "none"
-	ClientAuthOptional ClientAuth = "optional" // clients may show none; one that is shown is verified, see ignore_client_errors
+	ClientAuthOptional ClientAuth = "optional" // a client needs no certificate, but Pharos verifies one that it shows; see ignore_client_errors
 	ClientAuthRequire  ClientAuth = "require"
 )
 

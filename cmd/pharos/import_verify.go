@@ -324,7 +324,7 @@ func (p *proof) listenersAt(ctx context.Context, old *url.URL) []api.Listener {
 	return same
 }
 
-// reachable connects to an address, and returns the own address of that connection.
+// reachable connects to an address, and returns this machine's address in that connection.
 func reachable(ctx context.Context, address string) (netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()

@@ -136,8 +136,8 @@ func firstReason(v vipView) string {
 	}
 }
 
-// carrier returns what forwards the traffic of a listener, and why the kernel does not forward
-// it, or not to all servers, although the configuration asks for that.
+// carrier returns what forwards the traffic of a listener. If the configuration asks for the kernel,
+// it also says why the kernel does not forward, or which servers it cannot reach.
 func (l listenerView) carrier() string {
 	if l.DataplaneReason == "" {
 		return l.Dataplane

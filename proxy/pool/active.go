@@ -31,7 +31,7 @@ func (p *Pool) Active() (Active, bool) {
 
 // FollowCluster says whether the pool returns to the agreed server whenever that is usable. This
 // ends a failover that only this node has made. Otherwise, the pool keeps its own server until that fails
-// or the cluster agrees on another, which is right as long as the cluster could not hear of the failover.
+// or the cluster agrees on another. That is right while the cluster has no leader that could store a failover.
 func (p *Pool) FollowCluster(follow bool) {
 	p.mu.Lock()
 	changed := p.activity.follows != follow

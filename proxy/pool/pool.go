@@ -76,7 +76,7 @@ type Pool struct {
 	view    atomic.Pointer[view] // never nil
 	wake    chan struct{}        // wakes Run to evaluate new observations
 	news    atomic.Bool          // Run must call changed even if the view does not change
-	advised atomic.Bool          // an agent has said something new since the last view, or FollowCluster has
+	advised atomic.Bool          // an agent's advice or the setting of FollowCluster has changed since the last view
 
 	limits   limits
 	together together

@@ -30,7 +30,7 @@ type flaw struct {
 }
 
 // Lenient verifies the certificates of clients for a listener that ignores some of their errors. crypto/tls
-// verifies all or nothing, so it only checks that such a client has the key of its certificate.
+// cannot ignore single errors. So for such a listener, it only checks that the client has the certificate's key.
 type Lenient struct {
 	config      ServerConfig
 	authorities *x509.CertPool

@@ -315,7 +315,7 @@ func (c *converter) bansAt(s *section, raiser *banRule) bool {
 // changesMark finds the actions that change a counter. Its group is the name of that.
 var changesMark = convert.Pattern(`^sc-(?:inc|set|add)-(gp[ct][01]?)`)
 
-// otherRaisers returns for the name of a counter a rule that changes it and belongs to no ban.
+// otherRaisers returns the rules that change a counter but belong to no ban, by the name of that counter.
 func (c *converter) otherRaisers() map[string]*directive.Directive {
 	all := map[string]*directive.Directive{}
 	for _, s := range c.sections {

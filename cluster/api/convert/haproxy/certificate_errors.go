@@ -9,7 +9,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// This file is about clients whose certificates are invalid, and which HAProxy serves all the same.
+// This file is about clients that HAProxy serves although their certificates are invalid.
 
 // ignorable has the kinds of errors for the values of crt-ignore-err.
 var ignorable = map[string][]registry.ClientError{

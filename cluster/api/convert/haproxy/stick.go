@@ -73,7 +73,7 @@ func (c *converter) stick(s *section, p *convert.Pool, http bool) {
 	}
 }
 
-// isConstantKey reports whether a sample has the same value for all clients of a port. The destination address is such a sample too.
+// isConstantKey reports whether a sample has the same value for all clients of a port.
 func isConstantKey(sample string) bool {
 	all := calls(sample)
 	return len(all) == 1 && slices.Contains([]string{"int", "str", "bool", "ipv4", "always_true", "always_false", "dst_port", "be_id", "be_name", "fe_id", "fe_name"}, all[0].name)

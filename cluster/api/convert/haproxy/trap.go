@@ -9,7 +9,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/registry"
 )
 
-// A trap is a rule that raises a mark for what a client asks, such as a path that only scanners try, and not for how often.
+// A trap is a rule that marks a client because of one request, such as a request for a path that only scanners try.
 // In Pharos, the routes of such requests have a ban.
 
 // isTrap reports whether a rule with a condition can be a trap.
@@ -21,8 +21,8 @@ func isTrap(s *section, line *directive.Directive, terms []string) bool {
 
 func readsMark(word string) bool { return markSample().MatchString(calls(word)[0].name) }
 
-// refusalBehind returns the words of the rule that refuses the very request which springs a trap, or nil if that request is served.
-// That rule reads the mark after the trap, and no rule between them can answer.
+// refusalBehind returns the action that refuses a request which a trap has just marked, or nil if that request is served.
+// The action belongs to a rule that reads the mark after the trap, if no rule between them can answer.
 func (b *ban) refusalBehind(trap *banRule) []string {
 	s := trap.section
 	for _, line := range s.lines()[s.index(trap.line)+1:] {
@@ -49,7 +49,7 @@ func trackerIn(sample string) string {
 	return "track-sc" + number
 }
 
-// trapRules returns the rules of a trap: one that bans the client, and one that answers it if the line does so.
+// trapRules returns the rules of a trap. They ban the client, and also answer the request if the line refuses it.
 func (c *converter) trapRules(trap *banRule, l *convert.Listener, words []string, when *formula) (rules []*rule, err error) {
 	s, banned := trap.section, when
 	if trap.tracker != "" {
