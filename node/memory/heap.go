@@ -96,7 +96,8 @@ func (a *afterCollection) follow(now time.Time, live uint64) {
 	}
 	// Do this only after a large change, or at the floor. It stops all goroutines for a moment, and
 	// while the size of the heap changes, Go returns memory to the system that it needs again soon.
-	if a.raised || p < a.percent/2 || p > a.percent*5/2 || p == a.floor.percent && p != a.percent {
+	// A percentage that is too low is corrected sooner, since it makes collections more frequent.
+	if a.raised || p < a.percent/2 || p > a.percent*5/4 || p == a.floor.percent && p != a.percent {
 		a.set(p, false)
 	}
 }

@@ -97,3 +97,14 @@ func TestAHeapGrowsToWhatIsExpectedWithoutCollections(t *testing.T) {
 		}
 	}
 }
+
+// A node needs more memory while it starts. It once kept the percentage for that heap, and so collected twice as often as intended.
+func TestAHeapThatShrinksKeepsItsRoom(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(100))
+	a := &afterCollection{least: room, floor: floor{percent: lean}}
+	for live := uint64(24 << 20); live >= 5<<20; live -= 1 << 20 {
+		if a.follow(time.Now(), live); live*uint64(a.percent)/100 < room*3/4 {
+			t.Errorf("with %d MB in use, garbage gets only %d %% of that", live>>20, a.percent)
+		}
+	}
+}

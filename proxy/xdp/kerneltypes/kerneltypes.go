@@ -11,8 +11,8 @@ import (
 )
 
 // keepFor is how long the types stay in memory after their last use. A node loads its programs one after the other when
-// it starts, and then runs for months.
-const keepFor = 10 * time.Second
+// it starts. Soon after that, its clients connect, and the types would double the objects that each garbage collection visits.
+const keepFor = time.Second
 
 var shared holder
 

@@ -12,12 +12,12 @@ func TestTheTypesAreSharedOnlyWhileTheyAreUsed(t *testing.T) {
 		var h holder
 		first := h.get()
 		for range 3 {
-			time.Sleep(keepFor - time.Second)
+			time.Sleep(keepFor - time.Millisecond)
 			if h.get() != first {
 				t.Fatal("the types were dropped although they were in use")
 			}
 		}
-		time.Sleep(keepFor + time.Second)
+		time.Sleep(keepFor + time.Millisecond)
 		if h.get() == first {
 			t.Error("the types have stayed in memory although nobody used them")
 		}
