@@ -2,10 +2,7 @@ package tls
 
 import (
 	"bytes"
-	"crypto/aes"
-	"crypto/cipher"
 	"crypto/hkdf"
-	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
@@ -31,21 +28,13 @@ const TicketLifetime = 24 * time.Hour
 //
 // A ticket has this format:
 //
-//	name of the key (8) | random (24) | AES-256-GCM of (time (8) | session)
+//	name of the key (8) | salt (12) | nonce (12) | AES-256-GCM of (time (8) | session)
 //
-// One half of the random bytes is used to derive a key for this ticket alone
-// (HMAC), and the other half is the nonce. With a single key for all tickets,
-// random nonces of 96 bits would limit the number of tickets to about 2^32
-// (NIST SP 800-38D, section 8.3).
+// The salt selects a cipher that is derived from the key: see [ticketKey].
 type tickets struct {
 	encrypt *ticketKey
 	all     []*ticketKey
 	now     func() time.Time
-}
-
-type ticketKey struct {
-	name [nameSize]byte
-	key  []byte
 }
 
 const (
@@ -115,16 +104,18 @@ func bound(policy [sha256.Size]byte, server string) []byte {
 }
 
 func (t *tickets) seal(state, binding []byte) ([]byte, error) {
-	ticket := make([]byte, headerSize, headerSize+timeSize+len(state)+16)
-	copy(ticket, t.encrypt.name[:])
-	_, _ = rand.Read(ticket[nameSize:]) // never fails
-	aead, err := t.encrypt.aead(ticket)
+	c, err := t.encrypt.forSealing()
 	if err != nil {
 		return nil, err
 	}
-	plain := binary.BigEndian.AppendUint64(make([]byte, 0, timeSize+len(state)), uint64(t.now().Unix()))
-	plain = append(plain, state...)
-	return aead.Seal(ticket, ticket[nameSize+saltSize:headerSize], plain, binding), nil
+	ticket := make([]byte, headerSize, headerSize+timeSize+len(state)+c.Overhead())
+	copy(ticket, t.encrypt.name[:])
+	copy(ticket[nameSize:], c.salt[:])
+	nonce := ticket[nameSize+saltSize:]
+	_, _ = rand.Read(nonce) // never fails
+	// The text is encrypted in place, behind the header.
+	plain := append(binary.BigEndian.AppendUint64(ticket[headerSize:], uint64(t.now().Unix())), state...)
+	return ticket[:headerSize+len(c.Seal(plain[:0], nonce, plain, binding))], nil
 }
 
 // ticketSkew is the tolerance for the clock of another node that made a ticket.
@@ -140,11 +131,7 @@ func (t *tickets) open(ticket, binding []byte) []byte {
 		if !bytes.Equal(k.name[:], ticket[:nameSize]) {
 			continue
 		}
-		aead, err := k.aead(ticket)
-		if err != nil {
-			return nil
-		}
-		plain, err := aead.Open(nil, ticket[nameSize+saltSize:headerSize], ticket[headerSize:], binding)
+		plain, err := k.open(salt(ticket[nameSize:]), ticket[nameSize+saltSize:headerSize], ticket[headerSize:], binding)
 		if err != nil || len(plain) < timeSize {
 			return nil
 		}
@@ -155,15 +142,4 @@ func (t *tickets) open(ticket, binding []byte) []byte {
 		return plain[timeSize:]
 	}
 	return nil
-}
-
-// aead returns the cipher for the ticket with this header.
-func (k *ticketKey) aead(header []byte) (cipher.AEAD, error) {
-	mac := hmac.New(sha256.New, k.key)
-	mac.Write(header[nameSize : nameSize+saltSize])
-	block, err := aes.NewCipher(mac.Sum(nil))
-	if err != nil {
-		return nil, fmt.Errorf("make cipher of ticket: %w", err)
-	}
-	return cipher.NewGCM(block)
 }
