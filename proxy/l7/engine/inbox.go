@@ -18,6 +18,8 @@ type Inbox struct {
 	mu     sync.Mutex
 	posted []func()
 	ended  bool
+
+	spare []func() // Run keeps its emptied list here, so that Post need not allocate.
 }
 
 // Post makes the loop call f soon. It returns false if the loop has ended.
@@ -54,12 +56,14 @@ func (b *Inbox) Run() {
 	}
 	b.mu.Lock()
 	posted := b.posted
-	b.posted = nil
+	b.posted, b.spare = b.spare, nil
 	b.waiting.Store(false)
 	b.mu.Unlock()
 	for _, f := range posted {
 		f()
 	}
+	clear(posted)
+	b.spare = posted[:0]
 }
 
 // End makes further calls of Post return false, and calls the functions that

@@ -44,6 +44,23 @@ func TestInboxWakesWhoSleeps(t *testing.T) {
 	}
 }
 
+func TestInboxKeepsTheOrderAndItsLists(t *testing.T) {
+	var b Inbox
+	ran := make([]byte, 0, 3)
+	first, second := func() { ran = append(ran, 'a') }, func() { ran = append(ran, 'b') }
+	again := func() { b.Post(second); b.Post(first) } // These must not overwrite what the present call of Run still has to do.
+	allocations := testing.AllocsPerRun(100, func() {
+		ran = ran[:0]
+		b.Post(again)
+		b.Post(first)
+		b.Run()
+		b.Run()
+	})
+	if string(ran) != "aba" || allocations != 0 {
+		t.Errorf("the order is %q with %v allocations, want aba without any", ran, allocations)
+	}
+}
+
 func TestInboxEnd(t *testing.T) {
 	woken := 0
 	b := Inbox{Wake: func() { woken++ }}

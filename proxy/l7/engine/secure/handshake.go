@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
-	"iter"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
@@ -44,17 +43,12 @@ type handshake struct {
 
 	silence, place links // links in loop.silent, and in a list of turns
 
-	// coroutine continues the handshake until it needs data of the peer; then it
-	// returns true. It returns false at the end. It is nil before the first turn.
-	coroutine func() (struct{}, bool)
-	wait      func(struct{}) bool // ends a turn; called by the coroutine
+	coroutine *coroutine // It is nil before the first turn, and after the last one.
 
 	in     []byte // data from the peer
 	eof    bool
 	cause  error // This says why the handshake was closed. It is nil if it was not closed.
-	out    []byte
-	paused bool // the raw connection is paused, because of too much unprocessed data
-	done   bool
+	paused bool  // the raw connection is paused, because of too much unprocessed data
 	err    error
 }
 
@@ -122,10 +116,8 @@ func (h *handshake) give(cause error) {
 }
 
 // run performs the handshake in a coroutine.
-func (h *handshake) run(wait func(struct{}) bool) {
-	growStack(0)
+func (h *handshake) run() {
 	c := h.c
-	h.wait = wait
 	if h.accept != nil {
 		c.tls = tls.Server((*wire)(c), h.config)
 	} else {
@@ -134,28 +126,19 @@ func (h *handshake) run(wait func(struct{}) bool) {
 	h.err = c.tls.Handshake()
 }
 
-// growStack gives a new coroutine the stack that a handshake needs. Go would double the
-// stack several times deep within package tls, and adjust all frames each time. The
-// argument only keeps the compiler from removing the array.
-//
-//go:noinline
-func growStack(i int) byte {
-	var room [12 << 10]byte
-	return room[i]
-}
-
 // proceed gives the handshake a turn, and processes its output.
 func (h *handshake) proceed() {
 	c, t := h.c, &h.c.loop.turns
 	if h.coroutine == nil {
-		h.coroutine, _ = iter.Pull(h.run)
+		h.coroutine = c.loop.coroutines.take(h)
 		t.all.begun.Add(1)
 	}
-	_, waits := h.coroutine()
-	if len(h.out) > 0 && !c.ended {
-		c.raw.Send(h.out)
+	co := h.coroutine
+	waits := co.resume()
+	if len(co.out) > 0 && !c.ended {
+		c.raw.Send(co.out)
 	}
-	h.out = h.out[:0]
+	co.out = co.out[:0]
 	if waits {
 		t.resting.add(h)
 		if h.paused && len(h.in) <= maxUnread {
@@ -164,7 +147,8 @@ func (h *handshake) proceed() {
 		}
 		return
 	}
-	h.done = true
+	h.coroutine = nil
+	c.loop.coroutines.give(co)
 	t.all.begun.Add(-1)
 	c.shake = nil
 	if !c.ended {
@@ -187,7 +171,7 @@ func (h *handshake) read(p []byte) (int, error) {
 		case h.eof:
 			return 0, io.EOF
 		}
-		h.wait(struct{}{})
+		h.coroutine.wait()
 	}
 }
 
@@ -197,7 +181,7 @@ func (h *handshake) write(p []byte) (int, error) {
 	if h.cause != nil {
 		return 0, h.cause
 	}
-	h.out = append(h.out, p...)
+	h.coroutine.out = append(h.coroutine.out, p...)
 	return len(p), nil
 }
 
@@ -322,7 +306,7 @@ func (c *Conn) abandon(why Reason, err error) {
 		}
 	}
 	c.end()
-	if h.coroutine != nil && !h.done {
+	if h.coroutine != nil {
 		h.give(errCancelled)
 		return
 	}

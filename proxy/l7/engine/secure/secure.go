@@ -38,8 +38,9 @@ const (
 // Loop has the data that the TLS connections of one engine.Loop share. It may be
 // used only on that loop.
 type Loop struct {
-	engine engine.Loop
-	turns  turns
+	engine     engine.Loop
+	turns      turns
+	coroutines coroutines
 
 	plain   []byte // decrypted data; valid during one call of Data
 	sealed  []byte // several encrypted records that are sent together
@@ -64,7 +65,10 @@ func NewLoop(loop engine.Loop, handshakes *Handshakes) *Loop {
 
 // Close ends the handshakes. Call it on the loop before that ends. Connections
 // may not be used any more.
-func (l *Loop) Close() { l.turns.close() }
+func (l *Loop) Close() {
+	l.turns.close()
+	l.coroutines.close()
+}
 
 // Acceptor has the settings for accepted connections.
 type Acceptor struct {
