@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pharos-lb/pharos/proxy/l7/engine/enginetest"
 )
 
 // loopTasks starts checks of a server on the event loop, all at the same time. report makes the
@@ -118,6 +120,30 @@ func TestTheRequestOfACheckCompletesTheHandshake(t *testing.T) {
 		}
 	}
 	t.Errorf("in none of %d checks did the server get only the SYN and the request", checks)
+}
+
+func TestACheckBehindASYNProxyWaitsForNoTimer(t *testing.T) {
+	if !enginetest.BehindSYNProxy(t) {
+		return
+	}
+	task, err := TaskOf(filled(Spec{Kind: KindHTTP}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	results := make(chan Result, 1)
+	task.Timeout, task.Report = patience, func(r Result) Next { results <- r; return Next{Wait: time.Hour} }
+	task.Server = serve(t, func(c net.Conn) {
+		_, _ = c.Read(make([]byte, 1024))
+		_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
+	})
+	r := NewRunner(0)
+	defer r.Wait()
+	enginetest.NeedsNoDelayedAck(t, func() {
+		defer r.Start(task).Stop()
+		if result := <-results; !result.OK {
+			t.Fatalf("the check has failed: %+v", result)
+		}
+	})
 }
 
 // Routine results wait for the checks in flight, but not for long.

@@ -12,6 +12,7 @@ var lastAckTests = map[string]func(*testing.T, Engine){
 	"travels with the first data":         testAckWithData,
 	"travels with a paused client's data": testAckWithRelayedData,
 	"does not wait for later data":        testAckWithoutData,
+	"does not wait for a SYN proxy":       testAckBehindSYNProxy,
 }
 
 // segmentsSent returns how many TCP segments a dialled connection has sent, including its SYN.
@@ -77,4 +78,18 @@ func testAckWithoutData(t *testing.T, e Engine) {
 	if sent := l.segmentsSent(c); sent < 2 {
 		t.Errorf("the connection has sent %d segments, want the SYN and the ACK", sent)
 	}
+}
+
+func testAckBehindSYNProxy(t *testing.T, e Engine) {
+	if !BehindSYNProxy(t) {
+		return
+	}
+	l := e.start(t)
+	NeedsNoDelayedAck(t, func() {
+		c := newCheck(t)
+		c.onOpened = func() { c.Send([]byte("x")) }
+		if _, err := l.dialled(c).Read(make([]byte, 1)); err != nil {
+			t.Fatal(err)
+		}
+	})
 }

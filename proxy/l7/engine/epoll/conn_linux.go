@@ -35,6 +35,7 @@ type conn struct {
 	broken     error // error of a failed send; c is read to its end and then fails with this error
 	connecting bool
 	holdsAck   bool // the socket needs loop.lastAcks when it has connected
+	sendsFirst bool // the socket needs socket.AckIfUnsent when its handler has sent
 	readable   bool // an edge reported data, and no read since then has found the socket empty
 	hangup     bool // an edge reported the peer's FIN, so a short read does not mean that the socket is empty
 	urgent     bool // an edge reported TCP's urgent mark, at which a read or a splice stops although more follows
@@ -288,6 +289,9 @@ func (c *conn) connected(events uint32) {
 	c.handler.Opened()
 	if !c.dead && c.Pending() > 0 {
 		c.flush()
+	}
+	if !c.dead && c.sendsFirst {
+		socket.AckIfUnsent(c.fd)
 	}
 }
 

@@ -281,7 +281,9 @@ func (l *Loop) Dial(address netip.AddrPort, h engine.Handler) engine.Conn {
 // then continues its sequence numbers, against RFC 9293 section 3.4.1, and a server in TIME-WAIT may refuse such a SYN.
 func (l *Loop) DialOnce(address netip.AddrPort, h engine.Handler, sends bool) engine.Conn {
 	if sends {
-		return l.dial(address, h, socket.Sending, socket.Connect)
+		c := l.dial(address, h, socket.Sending, socket.Connect)
+		c.sendsFirst = endpoint.Socket(address) == ""
+		return c
 	}
 	return l.dial(address, h, socket.Plain, socket.Connect)
 }

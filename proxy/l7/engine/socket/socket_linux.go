@@ -52,7 +52,7 @@ func Plain(address netip.AddrPort) (int, error) {
 }
 
 // Sending does the same as Plain, for a client that sends as soon as it is connected. The last ACK
-// of TCP's handshake then travels with that data, without the help of [LastAcks].
+// of TCP's handshake then travels with that data. Call [AckIfUnsent] after sending it.
 func Sending(address netip.AddrPort) (int, error) {
 	fd, err := Plain(address)
 	if err == nil && endpoint.Socket(address) == "" {
