@@ -1,8 +1,6 @@
 package l7
 
 import (
-	"bytes"
-
 	"github.com/pharos-lb/pharos/proxy/l7/engine"
 	"github.com/pharos-lb/pharos/proxy/l7/http1"
 	"github.com/pharos-lb/pharos/proxy/l7/http2"
@@ -224,9 +222,7 @@ func (t *stream) receive(b []byte, end bool, trailer []http1.Field) {
 	if len(t.ahead) > 0 || !t.x.upload.ready() {
 		t.ahead = append(t.ahead, b...)
 		t.credit += len(b)
-		for _, f := range trailer {
-			t.trailer = append(t.trailer, http1.Field{Name: bytes.Clone(f.Name), Value: bytes.Clone(f.Value)})
-		}
+		t.trailer = cloneFields(t.trailer, trailer)
 		return
 	}
 	t.pass(b, len(b), trailer)
@@ -306,12 +302,19 @@ func (t *stream) push(b []byte, end bool) {
 	t.rest = append(t.rest, b...)
 }
 
-// end implements downstream.
+// end implements downstream. Each gRPC call has a trailer, so that is copied only if it must wait for flow control.
 func (t *stream) end(trailer []http1.Field) {
 	t.last = true
-	for _, f := range trailer {
-		t.late = append(t.late, http1.Field{Name: bytes.Clone(f.Name), Value: bytes.Clone(f.Value)})
+	if len(trailer) == 0 || t.hs == nil || t.ended {
+		return
 	}
+	t.data(nil) // The piece that is held is not the end.
+	if len(t.rest) > 0 {
+		t.late = cloneFields(nil, trailer)
+		return
+	}
+	t.ended = true
+	t.hs.WriteTrailers(trailer)
 }
 
 // flush implements downstream.
@@ -321,7 +324,7 @@ func (t *stream) flush() {
 	}
 	if held := t.held; len(held) > 0 {
 		t.held = nil
-		t.push(held, t.last && len(t.late) == 0)
+		t.push(held, t.last)
 	}
 	t.finish()
 	t.flushOutside()
