@@ -8,12 +8,13 @@ import (
 )
 
 // synProxy puts Linux's SYN proxy in front of all servers of a network namespace. The rule for the owner leaves out
-// the SYN that the SYN proxy itself sends to the server, which belongs to no socket.
-const synProxy = `echo 0 >/proc/sys/net/netfilter/nf_conntrack_tcp_loose; nft '
+// the SYN that the SYN proxy itself sends to the server, which belongs to no socket. The setting comes last, since it
+// exists only when the rules have loaded the kernel's module.
+const synProxy = `nft '
 table ip guard {
 	chain output { type filter hook output priority raw; tcp flags == syn meta skuid 0 notrack; }
 	chain input { type filter hook input priority 0; ct state invalid,untracked synproxy mss 1460; }
-}'`
+}'; echo 0 >/proc/sys/net/netfilter/nf_conntrack_tcp_loose`
 
 // BehindSYNProxy is like [Isolated], with a SYN proxy in front of all servers. That keeps its window closed until it has
 // got the last ACK of the handshake, so no data can carry this ACK.
