@@ -8,7 +8,8 @@ import (
 )
 
 // profileVariable is the environment variable that names a folder for CPU profiles. Each process writes a file of its
-// own, so it also works for the nodes and commands that a benchmark starts. "make profile" makes default.pgo of them.
+// own, so it also works for the nodes and commands that a benchmark starts. "make profile" merges these files
+// into default.pgo.
 const profileVariable = "PHAROS_CPU_PROFILES"
 
 // profiled calls run, and writes its CPU profile into a new file in dir. An empty dir means no profile. It returns the

@@ -302,7 +302,8 @@ func (t *stream) push(b []byte, end bool) {
 	t.rest = append(t.rest, b...)
 }
 
-// end implements downstream. Each gRPC call has a trailer, so that is copied only if it must wait for flow control.
+// end implements downstream. It copies the trailer only if the body must wait for flow control, since a copy would
+// make every gRPC call dearer.
 func (t *stream) end(trailer []http1.Field) {
 	t.last = true
 	if len(trailer) == 0 || t.hs == nil || t.ended {

@@ -58,7 +58,7 @@ func TestTheTrailerOfAResponseFollowsItsWholeBody(t *testing.T) {
 			r := newRig()
 			c := newPeer2(r.client())
 			c.Write(c.start(http2.Setting{ID: http2.SettingInitialWindowSize, Val: tt.window}))
-			// The second response takes the memory into which the first trailer was read.
+			// The second trailer overwrites the memory into which the first one was read.
 			for i, sum := range []string{"1", "2"} {
 				c.Write(c.get(uint32(2*i + 1)))
 				r.loop.Run()
@@ -77,7 +77,7 @@ func TestTheTrailerOfAResponseFollowsItsWholeBody(t *testing.T) {
 	}
 }
 
-// Each gRPC call has a trailer.
+// Each gRPC call has a trailer, so a copy would make all of them dearer.
 func TestATrailerThatNeedNotWaitIsNotCopied(t *testing.T) {
 	allocations := func(trailer string) float64 {
 		var nothing discard

@@ -7,17 +7,17 @@ import (
 	"testing"
 )
 
-// synProxy puts Linux's SYN proxy in front of all servers of a network namespace. The rule for the owner leaves out
-// the SYN that the SYN proxy itself sends to the server, which belongs to no socket. The setting comes last, since it
-// exists only when the rules have loaded the kernel's module.
+// synProxy puts Linux's SYN proxy in front of all servers of a network namespace. "meta skuid" matches only packets
+// of a socket, and so leaves out the SYN that the SYN proxy itself sends to the server. nf_conntrack_tcp_loose is set
+// last, since it exists only when the rules have loaded the kernel's module.
 const synProxy = `nft '
 table ip guard {
 	chain output { type filter hook output priority raw; tcp flags == syn meta skuid 0 notrack; }
 	chain input { type filter hook input priority 0; ct state invalid,untracked synproxy mss 1460; }
 }'; echo 0 >/proc/sys/net/netfilter/nf_conntrack_tcp_loose`
 
-// BehindSYNProxy is like [Isolated], with a SYN proxy in front of all servers. That keeps its window closed until it has
-// got the last ACK of the handshake, so no data can carry this ACK.
+// BehindSYNProxy is like [Isolated], with a SYN proxy in front of all servers. A SYN proxy keeps its window closed until
+// it has got the last ACK of the handshake, so no data can carry this ACK.
 func BehindSYNProxy(t *testing.T) bool {
 	t.Helper()
 	return Isolated(t, synProxy)
