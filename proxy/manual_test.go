@@ -26,7 +26,7 @@ func TestTheManualHasAllFields(t *testing.T) {
 		return words
 	}
 	manual := func(heading string) []string {
-		_, section, _ := strings.Cut(read("../cmd/pharos/docs/observing.md"), "\n## "+heading+"\n")
+		_, section, _ := strings.Cut(read("../cmd/pharos/docs/monitoring.md"), "\n## "+heading+"\n")
 		section, _, _ = strings.Cut(section, "\n## ")
 		return find("(?m)^\\| `([a-z_-]+)` \\|", section)
 	}

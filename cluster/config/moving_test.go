@@ -13,7 +13,7 @@ import (
 
 // The page for those who come from other load balancers names keys. Each of them must exist.
 func TestTheKeysOfTheMovingPageExist(t *testing.T) {
-	page, err := os.ReadFile("../../cmd/pharos/docs/moving.md")
+	page, err := os.ReadFile("../../cmd/pharos/docs/migration.md")
 	if err != nil {
 		t.Fatal(err)
 	}

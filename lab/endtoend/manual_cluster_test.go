@@ -19,7 +19,7 @@ func TestTheManualsCluster(t *testing.T) {
 		r.serveNames()
 		r.chapter("install", "the cluster", func() { r.installs(); r.seesThatItWorks() })
 		r.chapter("operations", "every day", r.worksEveryDay)
-		r.chapter("observing", "the last hour and single requests", r.observes)
+		r.chapter("monitoring", "the last hour and single requests", r.observes)
 		r.chapter("configuration", "changes", r.changesSafely)
 		r.chapter("dashboard", "logging in", r.logsIn)
 		r.chapter("security", "roles, clients and secrets", r.secures)

@@ -20,7 +20,7 @@ import (
 func TestTheManualsMove(t *testing.T) {
 	sandboxed(t, func() {
 		m := &move{newReader(&testbed{t: t, binary: build(t, false)}, openManual(t))}
-		m.page = "moving"
+		m.page = "migration"
 		m.leavesHAProxy(t)
 		m.leavesNginx(t)
 	})

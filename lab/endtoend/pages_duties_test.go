@@ -31,8 +31,8 @@ var duties = []duty{
 	{"TestTheManualsLabs", "routers", "bin/pharos "},
 	{"TestTheManualsLabs", "upgrade", "bin/pharos "},
 	{"TestCampaign", "campaign", ""},
-	{"TestTheManualsMove", "moving", ""},
-	{"TestTheManualsMove", "moving", "pharos import"},
+	{"TestTheManualsMove", "migration", ""},
+	{"TestTheManualsMove", "migration", "pharos import"},
 	{"TestSystemd", "install", "apt "},
 	{"TestSystemd", "upgrade", ""},
 	{"TestSystemd", "forwarding", "printf "},
@@ -145,7 +145,7 @@ func TestANewExampleIsTheDutyOfATest(t *testing.T) {
 		{"new", "```sh\nls\n```\n", "TestTheManualsCluster"},
 		{"new", "Run `pharos version`.", "TestTheManualsCluster"},
 		{"new", "```yaml\nvips: []\n```\n", "TestTheManualsCluster"},
-		{"moving", "```sh\nls\n```\n", "TestTheManualsMove"},
+		{"migration", "```sh\nls\n```\n", "TestTheManualsMove"},
 	} {
 		added := examplesIn(tt.page, tt.text)
 		m := &manual{test: tt.want, all: append(examplesOfTheManual(t), added...)}

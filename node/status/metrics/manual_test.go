@@ -10,7 +10,7 @@ import (
 
 // TestTheManualHasAllMetrics compares the table at the end of the manual's page with the code.
 func TestTheManualHasAllMetrics(t *testing.T) {
-	const file, head = "../../../cmd/pharos/docs/observing.md", "| metric | type | labels | what it is |\n|---|---|---|---|\n"
+	const file, head = "../../../cmd/pharos/docs/monitoring.md", "| metric | type | labels | what it is |\n|---|---|---|---|\n"
 	types := map[string]string{}
 	for _, found := range regexp.MustCompile(`(?m)^# TYPE (\w+) (\w+)$`).FindAllStringSubmatch(string(textOf(sample())), -1) {
 		types[found[1]] = found[2]
