@@ -8,6 +8,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/cmd/pharos/importer/importertest"
+	"github.com/pharos-lb/pharos/lab/testkit/snippet"
 )
 
 var (
@@ -39,7 +40,7 @@ func TestTheManualsConfigurationsAreValid(t *testing.T) {
 				pem := map[string]string{"CERTIFICATE": certificate, "PRIVATE KEY": key}[part[2]]
 				return part[1] + strings.ReplaceAll(strings.TrimSpace(pem), "\n", "\n"+part[1]) + "\n"
 			})
-			if _, stderr, code := pharos(t, document, "check", "-f", "-"); code != 0 {
+			if _, stderr, code := pharos(t, snippet.Merge(t, document), "check", "-f", "-"); code != 0 {
 				t.Errorf("%s: exit code %d: %s\n%s", topic, code, stderr, document)
 			}
 			checked++

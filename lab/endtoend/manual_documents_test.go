@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
+
+	"github.com/pharos-lb/pharos/lab/testkit/snippet"
 )
 
 // These chapters of TestTheManualsCluster apply the other documents of the manual, and try what they are about.
@@ -12,14 +14,14 @@ import (
 // shortPEM finds where a page has left a certificate or a key out.
 var shortPEM = regexp.MustCompile(`( +)-----BEGIN (CERTIFICATE|PRIVATE KEY)-----\n +…\n +-----END [A-Z ]+-----\n`)
 
-// applies has all nodes run a document.
+// applies has all nodes run an example, merged into the VIPs and neighbors of install.md unless it is a whole document.
 func (r *reader) applies(document string) {
 	r.t.Helper()
-	r.put("example.yaml", shortPEM.ReplaceAllStringFunc(document, func(block string) string {
+	r.put("example.yaml", snippet.Merge(r.t, shortPEM.ReplaceAllStringFunc(document, func(block string) string {
 		part := shortPEM.FindStringSubmatch(block)
 		pem := r.read(map[string]string{"CERTIFICATE": certificateFile, "PRIVATE KEY": keyFile}[part[2]])
 		return part[1] + strings.ReplaceAll(strings.TrimSpace(pem), "\n", "\n"+part[1]) + "\n"
-	}))
+	})))
 	r.does("n1", "pharos apply --wait --wait-timeout 1m -f example.yaml")
 }
 

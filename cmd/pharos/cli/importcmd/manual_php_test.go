@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/pharos-lb/pharos/cluster/api/configdoc"
+	"github.com/pharos-lb/pharos/lab/testkit/snippet"
 	"github.com/pharos-lb/pharos/node/plan"
 )
 
@@ -36,7 +37,7 @@ func TestTheManualsExampleForPHPRunsTheRightScripts(t *testing.T) {
 		{"files: {root: /var/www/blog}", map[string]string{"/index.php": "404"}},
 	} {
 		document := strings.NewReplacer("/var/www/blog", "/srv/blog", "10.0.21.2:9000", "127.0.0.1:9000").Replace(strings.Replace(example, files, tt.files, 1))
-		found := configdoc.Check("example", []byte(document), false, plan.Refusals)
+		found := configdoc.Check("example", []byte(snippet.Merge(t, document)), false, plan.Refusals)
 		if len(found.FieldErrors) > 0 {
 			t.Fatal(found.FieldErrors)
 		}
