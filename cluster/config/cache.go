@@ -22,10 +22,10 @@ import (
 // A request for one range is served from a stored response. Otherwise it goes to a server; if the whole body could be
 // stored, the next such request has it fetched in the background.
 type Cache struct {
-	MaxSize int64 `json:"max_size" default:"67108864" range:"65536..1099511627776"` // bytes, for this route on each node
+	MaxSize int64 `json:"max_size" default:"67108864" range:"65536..1099511627776" unit:"bytes"` // bytes, for this route on each node
 	// MaxObject is the longest body that is stored, in bytes. Default: 4194304, or max_size if that
 	// is less.
-	MaxObject int64 `json:"max_object" range:"1..1073741824"`
+	MaxObject int64 `json:"max_object" range:"1..1073741824" unit:"bytes"`
 	// DefaultTTL is the lifetime of responses that do not state one. It applies only to requests without cookies.
 	// If it is not set, such responses are not stored.
 	DefaultTTL time.Duration `json:"default_ttl" range:"1s..8760h"`

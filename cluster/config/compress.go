@@ -12,7 +12,7 @@ type Compress struct {
 	// Types are media types, in which * stands for any text. Default: text/*, and those of
 	// JSON, XML, JavaScript, WebAssembly and fonts that are not compressed yet. gRPC is never compressed.
 	Types   []string `json:"types" format:"media_type" max:"100"`
-	MinSize int64    `json:"min_size" default:"1024" range:"1..1073741824"` // bytes; a body whose length is unknown counts as large
+	MinSize int64    `json:"min_size" default:"1024" range:"1..1073741824" unit:"bytes"` // bytes; a body whose length is unknown counts as large
 }
 
 // ResolveDefaults sets the encodings and the media types.

@@ -322,9 +322,9 @@ type RedirectHTTPS struct {
 // Limits sets the maximum size of requests. Headers that exceed a limit get 431, and a body gets 413.
 type Limits struct {
 	HeaderFields int   `json:"header_fields" default:"100" range:"1..1000"`
-	HeaderLine   int   `json:"header_line" default:"8192" range:"256..65536"`   // bytes
-	HeaderSize   int   `json:"header_size" default:"16384" range:"256..131072"` // bytes in all header lines together
-	Body         int64 `json:"body" range:"0..1099511627776"`                   // bytes; 0: unlimited
+	HeaderLine   int   `json:"header_line" default:"8192" range:"256..65536" unit:"bytes"`   // bytes
+	HeaderSize   int   `json:"header_size" default:"16384" range:"256..131072" unit:"bytes"` // bytes in all header lines together
+	Body         int64 `json:"body" range:"0..1099511627776" unit:"bytes"`                   // bytes; 0: unlimited
 }
 
 // ListenerTimeouts sets how long the listener waits for a client.

@@ -69,7 +69,7 @@ type Route struct {
 	// All bans end when the listener's longest ban is shortened or removed, or when ipv6_prefix changes.
 	Ban time.Duration `json:"ban" range:"1s..168h"`
 	// MaxBody replaces the listener's limits.body, and may be higher or lower. It is in bytes, and 0 means unlimited.
-	MaxBody *int64 `json:"max_body" range:"0..1099511627776"`
+	MaxBody *int64 `json:"max_body" range:"0..1099511627776" unit:"bytes"`
 	// AddContentLength replaces the listener's add_content_length. It works with Pool or Split.
 	AddContentLength *bool `json:"add_content_length"`
 	// Bandwidth limits how fast each response is sent. It works with Pool, Split or Files.
@@ -124,8 +124,8 @@ type Need struct {
 // so add a limit of requests in flight to bound a client. The server's connection stays busy until the client has nearly
 // all. Uploads and WebSockets have no limit.
 type Bandwidth struct {
-	Rate  int64 `json:"rate" required:"true" range:"1..1099511627776"` // bytes a second; those of the first second are sent at once
-	After int64 `json:"after" range:"0..1099511627776"`                // bytes at the beginning of a response that do not count
+	Rate  int64 `json:"rate" required:"true" range:"1..1099511627776" unit:"bytes"` // bytes a second; those of the first second are sent at once
+	After int64 `json:"after" range:"0..1099511627776" unit:"bytes"`                // bytes at the beginning of a response that do not count
 }
 
 // Share is a pool's part of a split, by weight.

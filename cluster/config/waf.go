@@ -29,7 +29,7 @@ type WAF struct {
 	Responses bool `json:"responses"`
 	// MaxBody is how many bytes of a body the rules see. The contents of files in a form do not count. A request may also have one
 	// parameter, cookie or JSON value for each 128 of these bytes: at least 1024, and at most 10,000.
-	MaxBody int `json:"max_body" default:"131072" range:"1024..4194304"`
+	MaxBody int `json:"max_body" default:"131072" range:"1024..4194304" unit:"bytes"`
 	// MaxTime is how long the inspection of a request may take, including the time in the queue.
 	MaxTime time.Duration `json:"max_time" default:"1s" range:"10ms..1m"`
 	// BeyondLimits says what happens to a request that exceeds max_body or max_time, if the rules have found

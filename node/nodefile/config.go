@@ -49,14 +49,14 @@ type Config struct {
 	AccessLog string `json:"access_log" default:"access.log" filled:"true" off:"off"`
 	// AccessLogFileMB is the size in MB at which the node rotates the access log: it compresses the file, and begins a new one. The
 	// node leaves this to logrotate if that moves the file. Default: 100, or a quarter of access_log_total_mb if that is less.
-	AccessLogFileMB int `json:"access_log_file_mb" range:"1..1000000"`
+	AccessLogFileMB int `json:"access_log_file_mb" range:"1..1000000" unit:"MB"`
 	// AccessLogFileAge is the age at which the node rotates the access log.
 	AccessLogFileAge time.Duration `json:"access_log_file_age" default:"24h" range:"1m..8760h"`
 	// AccessLogTotalMB limits the size of all files of the access log together, in MB. It must be at
 	// least twice access_log_file_mb. The oldest files are removed first. 4000 MB hold about a day at
 	// 1,000 requests/s. Regardless of this limit, the files leave 10 % of the disk free, or 1 GB if
 	// that is less.
-	AccessLogTotalMB int `json:"access_log_total_mb" default:"4000" range:"2..1000000000"`
+	AccessLogTotalMB int `json:"access_log_total_mb" default:"4000" range:"2..1000000000" unit:"MB"`
 	// AccessLogSyslog is a syslog server that gets the lines as well. Default: none.
 	AccessLogSyslog *AccessLogSyslog `json:"access_log_syslog"`
 	// AccessLogJournald also sends the lines to systemd's journal. If the lines are JSON, each field becomes a field of the journal,

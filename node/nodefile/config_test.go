@@ -92,6 +92,13 @@ func TestConfigRoundTripAndSecondWriteRefused(t *testing.T) {
 	}
 }
 
+func TestSizesDaysAndQuotedValues(t *testing.T) {
+	c, err := loadText(t, "name: n1\naddress: 10.0.0.1\naccess_log_total_mb: 2GB\naccess_log_file_mb: '0x1B'\naccess_log_file_age: 1w\ndrills: 'true'\n")
+	if err != nil || c.AccessLogTotalMB != 2000 || c.AccessLogFileMB != 27 || c.AccessLogFileAge.Hours() != 168 || !c.Drills {
+		t.Errorf("got %+v, %v", c, err)
+	}
+}
+
 func TestLoadConfigRefuses(t *testing.T) {
 	if _, err := Load(t.TempDir()); !errors.Is(err, ErrNoNode) {
 		t.Errorf("empty directory: %v", err)

@@ -22,6 +22,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/pharos-lb/pharos/cluster/config/unit"
+	"github.com/pharos-lb/pharos/cluster/config/yamldoc"
 )
 
 // Well-known types, which have a JSON form of their own.
@@ -194,25 +197,18 @@ func fieldsOf(message protoreflect.MessageDescriptor) []protoreflect.FieldDescri
 	return all
 }
 
-// ParseDuration reads a duration as Go writes it, or in days.
-func ParseDuration(text string) (time.Duration, error) {
-	const day = 24 * time.Hour
-	if number, ok := strings.CutSuffix(text, "d"); ok {
-		if days, err := strconv.ParseUint(number, 10, 16); err == nil {
-			return time.Duration(days) * day, nil
-		}
-	}
-	d, err := time.ParseDuration(text)
-	if err != nil {
-		return 0, errors.New("must be a duration, such as 12h or 90d")
-	}
-	return d, nil
-}
-
 // one reads a single value of a field.
 func one(m protoreflect.Message, f protoreflect.FieldDescriptor, at string, value any) (protoreflect.Value, error) {
 	var none protoreflect.Value
 	text, isText := value.(string)
+	if kind := f.Kind(); isText && kind != protoreflect.StringKind && kind != protoreflect.BytesKind {
+		switch bare := yamldoc.Unquoted(yamldoc.TextNode(text)); bare.Kind { // Templates quote every value.
+		case yamldoc.Bool:
+			value = bare.Text == "true"
+		case yamldoc.Integer, yamldoc.Float:
+			value = json.Number(text)
+		}
+	}
 	number, isNumber := value.(json.Number)
 	switch f.Kind() {
 	case protoreflect.StringKind:
@@ -260,9 +256,9 @@ func one(m protoreflect.Message, f protoreflect.FieldDescriptor, at string, valu
 	}
 	switch f.Message().FullName() {
 	case durationType:
-		d, err := ParseDuration(text)
-		if !isText || err != nil {
-			return none, invalid("%s must be a duration, such as \"90s\", \"12h\" or \"90d\"", at)
+		d, err := unit.ParseDuration(text)
+		if err != nil {
+			return none, invalid("%s %v", at, err)
 		}
 		return protoreflect.ValueOfMessage(durationpb.New(d).ProtoReflect()), nil
 	case timestampType:

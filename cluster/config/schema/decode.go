@@ -31,7 +31,9 @@ type Decoder struct {
 
 // Options say how a document is read. The zero value is for stored data.
 type Options struct {
-	FillIn bool // The defaults that are stored with the configuration are filled in.
+	// FillIn is for a document that an operator wrote: the defaults that are stored with the configuration are filled
+	// in, and values may have other spellings than the stored one, such as "80", 10MB and 1d.
+	FillIn bool
 	loose  bool // Numbers may use any notation, and may be written as text.
 	// Unrestricted says what happens if a key of a record has no value, or "" if that is harmless. It may be nil.
 	Unrestricted func(record any, key string) string
@@ -246,6 +248,16 @@ func (r *Decoder) mapping(path string, n yamldoc.Node, to reflect.Value, f *Fiel
 }
 
 func (r *Decoder) scalar(path string, n yamldoc.Node, to reflect.Value, f *Field) {
+	if r.loose && f.Unit != "" {
+		n = inDigits(n) // first, since 0x1B and 1e3 are no sizes
+	}
+	if r.FillIn && n.Kind == yamldoc.Text {
+		var err error
+		if n, err = f.respell(n, to.Type()); err != nil {
+			r.wrong(path, n, "is %s, %v", diag.Quote(n.Text), err)
+			return
+		}
+	}
 	switch to := to.Addr().Interface().(type) {
 	case *time.Duration:
 		r.duration(path, n, to)
@@ -267,11 +279,7 @@ func (r *Decoder) scalar(path string, n yamldoc.Node, to reflect.Value, f *Field
 	}
 	switch {
 	case to.Kind() == reflect.Bool:
-		if n.Kind != yamldoc.Bool {
-			r.wrong(path, n, "is %s, must be true or false", n.Kind)
-			return
-		}
-		to.SetBool(n.Text == "true")
+		r.boolean(path, n, to)
 	case to.Kind() == reflect.String && f.off != "" && truth(n) != "":
 		// No file or address has such a name. With "yes", the default stays.
 		if truth(n) == "false" {

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"encoding/base64"
 	"math"
 	"net/netip"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/config/diag"
+	"github.com/pharos-lb/pharos/cluster/config/unit"
 	"github.com/pharos-lb/pharos/cluster/config/yamldoc"
 )
 
@@ -43,6 +45,18 @@ func (r *Decoder) token(path string, n yamldoc.Node) (string, bool) {
 // shaped reports whether a text field may look like a number.
 func (f *Field) shaped() bool {
 	return f.Format == "community" || f.Format == "large_community" || f.Format == "waf_rule" || len(f.Words) > 0 && f.Words[0][0] >= '0' && f.Words[0][0] <= '9'
+}
+
+// boolean reads true or false. Versions of YAML disagree on yes, no, on and off, so it refuses them.
+func (r *Decoder) boolean(path string, n yamldoc.Node, to reflect.Value) {
+	switch {
+	case n.Kind == yamldoc.Bool:
+		to.SetBool(n.Text == "true")
+	case truth(n) != "":
+		r.wrong(path, n, "is %s, must be true or false: write %s", diag.Quote(n.Text), truth(n))
+	default:
+		r.wrong(path, n, "is %s, must be true or false", n.Kind)
+	}
 }
 
 // integer reads a whole number in plain decimal digits that the field's type holds. The checks
@@ -88,10 +102,7 @@ func (r *Decoder) digits(path string, n yamldoc.Node, within span, f *Field) (in
 	digits := strings.TrimPrefix(n.Text, "-")
 	plain := digits != "" && strings.Trim(digits, "0123456789") == ""
 	switch {
-	case plain && n.Quoted:
-		r.wrong(path, n, "is text, must be a whole number: remove the quotes")
-		return 0, false
-	case !plain && n.Kind == yamldoc.Text:
+	case n.Kind == yamldoc.Text && (!plain || n.Quoted && !r.FillIn):
 		r.wrong(path, n, "is text, must be a whole number")
 		return 0, false
 	case !plain || (len(digits) > 1 && digits[0] == '0'):
@@ -166,21 +177,20 @@ func (r *Decoder) fraction(path string, n yamldoc.Node, to reflect.Value, f *Fie
 
 // duration reads a duration such as 2s, 50ms or 1m30s.
 func (r *Decoder) duration(path string, n yamldoc.Node, to *time.Duration) {
-	switch n.Kind {
-	case yamldoc.Integer:
-		r.wrong(path, n, "has no unit: write %ss for seconds, %sms for milliseconds", diag.Shorten(n.Text), diag.Shorten(n.Text))
-		return
-	case yamldoc.Text:
-	default:
-		r.wrong(path, n, "is %s, must be a duration such as 2s or 500ms", n.Kind)
-		return
-	}
 	v, err := time.ParseDuration(n.Text)
-	if err != nil {
-		r.wrong(path, n, "is %s, must be a duration such as 2s, 500ms or 1m30s", diag.Quote(n.Text))
+	if n.Kind == yamldoc.Text && err == nil {
+		*to = v
 		return
 	}
-	*to = v
+	switch kind := yamldoc.Unquoted(n).Kind; {
+	case kind == yamldoc.Integer || kind == yamldoc.Float:
+		r.wrong(path, n, "has no unit: write %[1]ss for seconds, %[1]sms for milliseconds", diag.Shorten(n.Text))
+	case n.Kind != yamldoc.Text:
+		r.wrong(path, n, "is %s, must be a duration such as 2s or 500ms", n.Kind)
+	default:
+		_, reason := unit.ParseDuration(n.Text) // It is nil for days in stored data.
+		r.wrong(path, n, "is %s, %v", diag.Quote(n.Text), cmp.Or(reason, unit.ErrDuration))
+	}
 }
 
 // address reads an IP address.

@@ -27,6 +27,7 @@ import (
 //	          do the same
 //	truth     the number that true stands for; false is 0
 //	whole     a duration is in whole seconds
+//	unit      a number is a size in "bytes" or "MB", which a document may write as 512k or 10MB
 //	words     the allowed values
 //	format    the name of the format that a text must have (see formats.Check); in a
 //	          list or mapping, each element must have it
@@ -83,6 +84,7 @@ type Field struct {
 	Bounds                 *Bounds
 	Protocols, Words       []string
 	Format, Keys           string
+	Unit                   string // "bytes" or "MB" for a size
 	Max                    int    // 0: unbounded
 	truth, off             string // off is for text fields only
 	Ref, least, null       string
@@ -147,7 +149,7 @@ func fieldOf(index int, s reflect.StructField) Field {
 		Always: s.Tag.Get("always") == "true", emptyOK: s.Tag.Get("empty") == "ok",
 		Whole: s.Tag.Get("whole") == "true", Statuses: s.Tag.Get("statuses") == "true", Single: s.Tag.Get("single") == "ok",
 		Protocols: strings.Fields(s.Tag.Get("for")), Words: strings.Fields(s.Tag.Get("words")),
-		Format: s.Tag.Get("format"), Keys: s.Tag.Get("keys"),
+		Format: s.Tag.Get("format"), Keys: s.Tag.Get("keys"), Unit: s.Tag.Get("unit"),
 		truth: s.Tag.Get("truth"), Ref: s.Tag.Get("ref"), least: s.Tag.Get("least"), null: s.Tag.Get("null"),
 	}
 	inner := s.Type

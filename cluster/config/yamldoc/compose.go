@@ -91,22 +91,36 @@ func (c *composer) scalar(n *yaml.Node) Node {
 	if out.Quoted {
 		return out
 	}
-	switch out.Text {
-	case "":
+	if out.Text == "" {
 		if c.omitted++; c.omitted > maxEmpty {
 			c.stop(Position{n.Line, max(n.Column-1, 1)}, "the document leaves out more than %d values", maxEmpty)
 		}
-		out.Kind = Null
-	case "null", "Null", "NULL", "~":
-		out.Kind, out.Text = Null, "null"
-	case "true", "True", "TRUE", "false", "False", "FALSE":
-		out.Kind, out.Text = Bool, strings.ToLower(out.Text)
-	case ".inf", ".Inf", ".INF", "-.inf", "-.Inf", "-.INF", ".nan", ".NaN", ".NAN":
-		out.Kind = Float
-	default:
-		out.Kind = numberKind(out.Text)
 	}
+	out.resolve()
 	return out
+}
+
+// Unquoted returns the node that a text would be without its quotes.
+func Unquoted(text Node) Node {
+	text.Quoted = false
+	text.resolve()
+	return text
+}
+
+// resolve sets the kind of a scalar without quotes.
+func (n *Node) resolve() {
+	switch n.Text {
+	case "":
+		n.Kind = Null
+	case "null", "Null", "NULL", "~":
+		n.Kind, n.Text = Null, "null"
+	case "true", "True", "TRUE", "false", "False", "FALSE":
+		n.Kind, n.Text = Bool, strings.ToLower(n.Text)
+	case ".inf", ".Inf", ".INF", "-.inf", "-.Inf", "-.INF", ".nan", ".NaN", ".NAN":
+		n.Kind = Float
+	default:
+		n.Kind = numberKind(n.Text)
+	}
 }
 
 // numberKind says whether a scalar without quotes is a number or text. The library's tags are not used, since they

@@ -2,12 +2,9 @@ package cli
 
 import (
 	"fmt"
-	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/pharos-lb/pharos/cluster/api/rest"
 	"github.com/pharos-lb/pharos/cluster/boundedfile"
 	"github.com/pharos-lb/pharos/cluster/config/yamldoc"
 )
@@ -40,24 +37,3 @@ func AddForceFlag(cmd *cobra.Command, force *bool) {
 func AddCommentFlag(cmd *cobra.Command, comment *string) {
 	cmd.Flags().StringVarP(comment, "comment", "m", "", "why this change is made, for \"pharos history\"")
 }
-
-// Lifetime is a duration that can also be given in days.
-type Lifetime time.Duration
-
-// Set implements pflag.Value.
-func (l *Lifetime) Set(text string) error {
-	d, err := rest.ParseDuration(text)
-	*l = Lifetime(d)
-	return err
-}
-
-// String implements pflag.Value.
-func (l *Lifetime) String() string {
-	if d := time.Duration(*l); d%(24*time.Hour) != 0 {
-		return d.String()
-	}
-	return strconv.FormatInt(int64(time.Duration(*l)/(24*time.Hour)), 10) + "d"
-}
-
-// Type implements pflag.Value.
-func (*Lifetime) Type() string { return "duration" }

@@ -65,6 +65,7 @@ whether the change was made.`,
 	for _, family := range families {
 		root.AddCommand(family(o)...)
 	}
+	acceptDays(root)
 	return root
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pharos-lb/pharos/cluster/config/unit"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/lab/traffic/attack"
 )
@@ -45,7 +46,8 @@ func newAttackCommand() *cobra.Command {
 	f.StringVar(&target, "target", "", "ADDRESS:PORT to connect to")
 	f.IntVar(&config.Connections, "connections", 100, "connections open at once")
 	f.DurationVar(&config.Duration, "duration", time.Minute, "maximum duration")
-	f.Int64Var(&config.BodyBytes, "body", 16<<20, "bytes of each body")
+	config.BodyBytes = 16 * unit.MiB
+	f.Var(cli.Size{Value: &config.BodyBytes, Unit: unit.Byte}, "body", "size of each body, such as 512k")
 	return cmd
 }
 

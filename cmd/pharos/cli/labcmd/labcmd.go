@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
+	"github.com/pharos-lb/pharos/cluster/config/unit"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/lab/deploy"
 	"github.com/pharos-lb/pharos/lab/netns"
@@ -70,7 +71,7 @@ user namespaces.`,
 func newUpCommand(name *string) *cobra.Command {
 	var topology, driver, routerFrom string
 	var bare bool
-	var disk uint64
+	var disk int64
 	cmd := &cobra.Command{
 		Use:   "up",
 		Short: "Bring a lab up and deploy a cluster in it",
@@ -79,10 +80,10 @@ func newUpCommand(name *string) *cobra.Command {
 	cmd.Flags().StringVar(&topology, "topology", topo.DefaultName, "containerlab topology file, or one that is built in: "+strings.Join(topo.Names(), ", "))
 	cmd.Flags().StringVar(&driver, "driver", string(driverNetns), "what runs the machines: netns (network namespaces), docker, or containerlab (containers; run \"make images\" first)")
 	cmd.Flags().BoolVar(&bare, "bare", false, "only machines, router and backends: deploy no cluster")
-	cmd.Flags().Uint64Var(&disk, "disk", 0, "give each node its own in-memory data disk of this size in MiB (default: this machine's disk)")
+	cmd.Flags().Var(cli.Size{Value: &disk, Unit: unit.MiB}, "disk", "give each node its own in-memory data disk of this size, in MiB or such as 1G (default: this machine's disk)")
 	cmd.Flags().StringVar(&routerFrom, "router-from", "", "run the router's FRR or BIRD from a release unpacked in this directory (default: the installed version)")
 	run := func(cmd *cobra.Command, _ []string) error {
-		if limit := uint64(1 << 20); disk > limit {
+		if limit := int64(1 << 20); disk > limit {
 			return cli.Usage(cmd, "--disk %d: must be at most %d", disk, limit)
 		}
 		ctx, stop := cli.Interruptible(cmd)
@@ -102,7 +103,7 @@ func newUpCommand(name *string) *cobra.Command {
 			*name = bundle.Topology.Name
 		}
 		progress := cli.Progress(cmd.OutOrStdout())
-		l, err := bringLabUp(ctx, labDriver(driver), netns.Config{Name: *name, Bundle: bundle, DiskBytes: disk << 20, RouterFrom: routerFrom, Progress: progress})
+		l, err := bringLabUp(ctx, labDriver(driver), netns.Config{Name: *name, Bundle: bundle, DiskBytes: uint64(disk) << 20, RouterFrom: routerFrom, Progress: progress})
 		if err != nil || bare {
 			return err
 		}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/client"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
-	"github.com/pharos-lb/pharos/cluster/api/rest"
+	"github.com/pharos-lb/pharos/cluster/config/unit"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/views"
 )
@@ -91,7 +91,7 @@ func (f *auditFlags) request(cmd *cobra.Command, now time.Time) (*pharosv1.Audit
 
 // timeOf reads a time, or how long ago it was.
 func timeOf(text string, now time.Time) (time.Time, error) {
-	if ago, err := rest.ParseDuration(strings.TrimSuffix(text, " ago")); err == nil && ago >= 0 {
+	if ago, err := unit.ParseDuration(strings.TrimSuffix(text, " ago")); err == nil && ago >= 0 {
 		return now.Add(-ago), nil
 	}
 	if day, err := time.ParseInLocation(time.DateOnly, text, time.Local); err == nil {

@@ -1,0 +1,45 @@
+package schema
+
+import (
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/pharos-lb/pharos/cluster/config/unit"
+	"github.com/pharos-lb/pharos/cluster/config/yamldoc"
+)
+
+// sizeUnits has the values of the tag "unit", in bytes.
+var sizeUnits = map[string]int64{"bytes": unit.Byte, "MB": unit.MB}
+
+// respell converts a text that stands for a value of type t, such as "80", "true", 10MB or 1d, into the spelling in
+// which the value is stored. It returns any other text as it is, for the type's reader to accept or refuse.
+func (f *Field) respell(n yamldoc.Node, t reflect.Type) (yamldoc.Node, error) {
+	as := func(kind yamldoc.Kind, text string) (yamldoc.Node, error) {
+		return yamldoc.Node{Kind: kind, At: n.At, Text: text}, nil
+	}
+	if t.Kind() == reflect.String || t.Kind() == reflect.Struct {
+		return n, nil
+	}
+	// Templates quote every value, so it means what it would mean without the quotes.
+	switch bare := yamldoc.Unquoted(n); {
+	case t == reflect.TypeFor[time.Duration]():
+		if strings.ContainsAny(n.Text, "dw") {
+			d, err := unit.ParseDuration(n.Text)
+			if err != nil {
+				return n, err
+			}
+			return as(yamldoc.Text, FormatDuration(d))
+		}
+	case bare.Kind != yamldoc.Text && bare.Kind != yamldoc.Null:
+		return bare, nil
+	case f.Unit != "":
+		size, err := unit.ParseSize(n.Text, sizeUnits[f.Unit])
+		if err != nil {
+			return n, err
+		}
+		return as(yamldoc.Integer, strconv.FormatInt(size, 10))
+	}
+	return n, nil
+}
