@@ -22,7 +22,7 @@ type AccessLog struct {
 	// printable ASCII are written as \x22.
 	Format string `json:"format" default:"json" max:"4096"`
 	// Fields are the fields of a JSON line, in this order. Absent: all but the last three.
-	Fields []LogField `json:"fields" lists:"LogField" words:"none time listener client proxied_by protocol tls user method host target agent status route pool server tries bytes_in bytes_out wait_ms connect_ms first_ms total_ms why detail fields request time.local time.unix" max:"32"`
+	Fields []LogField `json:"fields" words:"none time listener client proxied_by protocol tls user method host target agent status route pool server tries bytes_in bytes_out wait_ms connect_ms first_ms total_ms why detail fields request time.local time.unix" max:"32"`
 	// Add defines extra fields for a JSON line, with names that you choose. Their texts may have the same
 	// variables as a template, and ${fields.NAME} for a field of a route's log_fields. An empty field is left out.
 	Add map[string]string `json:"add" keys:"log_key" max:"32"`

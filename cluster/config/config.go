@@ -7,7 +7,7 @@
 package config
 
 import (
-	_ "embed" // for Reference
+	_ "embed" // for Reference and JSONSchema
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/config/internal/objects"
@@ -140,6 +140,12 @@ func (c Config) EffectiveHistory() History { return effective(c.History) }
 //
 //go:embed CONFIGURATION.md
 var Reference string
+
+// JSONSchema describes a document in JSON Schema (draft 7), for editors. The description of each key ends with its values
+// and its default, and its examples have one value. Records are in the definitions, under the path of their section in Reference.
+//
+//go:embed pharos.schema.json
+var JSONSchema string
 
 // Same reports whether two objects are the same one in memory. Versions of a configuration share
 // the objects that have not changed, so this usually finds what has changed, and takes no time. If

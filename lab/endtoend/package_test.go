@@ -116,7 +116,7 @@ func (m *machine) listsItsFiles(zsh string, command ...string) {
 	for _, file := range []string{
 		"/usr/share/man/man1/pharos.1.gz", "/usr/share/man/man1/pharos-apply.1.gz", "/usr/share/man/man1/pharos-member-remove.1.gz",
 		"/usr/share/bash-completion/completions/pharos", "/usr/share/fish/vendor_completions.d/pharos.fish", zsh,
-		"/usr/share/pharos/grafana.json", "/usr/share/pharos/alerts.yml",
+		"/usr/share/pharos/grafana.json", "/usr/share/pharos/alerts.yml", "/usr/share/pharos/pharos.schema.json",
 	} {
 		if !slices.Contains(listed, file) {
 			m.t.Errorf("%v does not list %s", command, file)

@@ -31,7 +31,7 @@ type AccessLogSyslog struct {
 	CA string `json:"ca"`
 	// Certificate is a file in PEM with the certificate to show to a server with tls. Default: none.
 	Certificate string `json:"certificate"`
-	// Key is the file with the key of Certificate.
+	// Key is the file with the key of `certificate`.
 	Key string `json:"key"`
 }
 

@@ -131,7 +131,7 @@ certificates:
     files: {chain: /etc/letsencrypt/live/mail.example.com/fullchain.pem, key: /etc/letsencrypt/live/mail.example.com/privkey.pem}
   - name: others
     files: {directory: /etc/letsencrypt/live}
-steering: {enabled: false, port: 7480}
+steering: {enabled: false, port: 7500}
 history: {versions: 500, age: 720h}
 access_log:
   format: json

@@ -886,7 +886,7 @@ pools:
     balance: round_robin
     servers: []
     servers_from: {rows: payments, table: inventory.upstream_servers}
-steering: {enabled: false, port: 7480}
+steering: {enabled: false, port: 7500}
 history: {versions: 500, age: 720h}
 registry:
   mode: source

@@ -27,6 +27,7 @@ contents:
   - {src: pharos.zsh, dst: /usr/share/zsh/site-functions/_pharos, packager: rpm, file_info: {mode: 0644}}
   - {src: grafana.json, dst: /usr/share/pharos/grafana.json, file_info: {mode: 0644}}
   - {src: alerts.yml, dst: /usr/share/pharos/alerts.yml, file_info: {mode: 0644}}
+  - {src: pharos.schema.json, dst: /usr/share/pharos/pharos.schema.json, file_info: {mode: 0644}}
   - {src: copyright, dst: /usr/share/doc/pharos/copyright, file_info: {mode: 0644}}
   - {src: pharos.spdx.json, dst: /usr/share/doc/pharos/pharos.spdx.json, file_info: {mode: 0644}}
   - {dst: /usr/lib/pharos, type: dir, file_info: {mode: 0755}}

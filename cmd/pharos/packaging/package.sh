@@ -37,6 +37,7 @@ pack() {
 	cp -r "$work"/texts/* "$work/$2"/* "$here"/{*.sh,take-over,*.service,needrestart.conf,nfpm.yaml} "$stage"
 	cp "$top/node/status/metrics/grafana/pharos.json" "$stage/grafana.json"
 	cp "$top/node/status/metrics/prometheus/alerts.yml" "$stage/alerts.yml"
+	cp "$top/cluster/config/pharos.schema.json" "$stage"
 	cp "$3" "$stage/pharos"
 	find "$stage" -exec touch --date "@$SOURCE_DATE_EPOCH" {} +
 	(cd "$stage" && PACKAGE_ARCH=$2 PACKAGE_VERSION=$version $NFPM package --config nfpm.yaml --packager "$1" --target "$dir" >/dev/null)

@@ -7,9 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"go.yaml.in/yaml/v4"
 )
 
-// readDocument reads a file, or all YAML files of a folder as one document.
+// readDocument reads a file, or all YAML files of a directory as one document.
 func readDocument(path string) ([]byte, error) {
 	if info, err := os.Stat(path); err != nil || !info.IsDir() {
 		return os.ReadFile(path)
@@ -37,6 +39,11 @@ type place struct {
 	mappings []mapping
 	// wrap returns a document that has only the given mappings, at this place.
 	wrap func([]mapping) any
+}
+
+// occurrences lists the places of a record in the document.
+func (m model) occurrences(record string) []place {
+	return m.places(record, "Config", place{mappings: []mapping{m.document}, wrap: func(top []mapping) any { return top[0] }})
 }
 
 // places lists the occurrences of the wanted record within one occurrence of another record, in the order of the document.
@@ -84,18 +91,23 @@ func mappingsIn(v any) (all []mapping) {
 
 // examples shows each key of a record, in its place in the document. The first example is the first place that the
 // section is named after. Each further one is the place with the most keys that have not been shown.
-func (m model) examples(document mapping, record string) (texts []string, err error) {
-	all := m.places(record, "Config", place{mappings: []mapping{document}, wrap: func(top []mapping) any { return top[0] }})
+func (m model) examples(record string) (texts []string, err error) {
+	all := m.occurrences(record)
 	shown := map[string]bool{}
 	next := max(slices.IndexFunc(all, func(p place) bool { return slices.Equal(p.path, m.paths[record]) }), 0)
 	for len(all) > 0 {
 		some, fresh := m.excerpt(record, all[next], shown)
 		if len(fresh) > 0 || len(m.fields(record)) == 0 {
-			text, err := writeExample(all[next].wrap(some))
+			example, title := all[next].wrap(some), ""
+			// With its top-level key, such an example could be a valid document, which would replace the reader's whole configuration.
+			if path := all[next].path; len(path) == 1 && m.pkg != "nodefile" {
+				example, title = example.(mapping)[0].Value, "# under "+path[0]+":\n"
+			}
+			text, err := writeExample(example)
 			if err != nil {
 				return nil, fmt.Errorf("write an example of %s: %w", m.heading(record), err)
 			}
-			texts = append(texts, string(text))
+			texts = append(texts, title+string(text))
 		}
 		maps.Copy(shown, fresh)
 		most := 0
@@ -155,35 +167,38 @@ func (m model) hasRecords(record string) bool {
 	return slices.ContainsFunc(m.fields(record), func(f *ast.Field) bool { return m.recordIn(f.Type) != "" })
 }
 
-// exampleOf shows the first mapping at a path that has a key, in its place in the document.
-func exampleOf(document mapping, path []string, key string) string {
-	var all func(v any, path []string) any
-	all = func(v any, path []string) any {
-		switch v := v.(type) {
-		case mapping:
-			for _, item := range v {
-				switch {
-				case len(path) == 0 && item.Key == key:
-					return v
-				case len(path) == 0 || item.Key != path[0]:
-				default:
-					if found := all(item.Value, path[1:]); found != nil {
-						return mapping{{Key: path[0], Value: found}}
-					}
-				}
+// exampleValue returns a value that a key has in the document, or nil. A default, or the value that turns the
+// feature off, teaches little, so another one is preferred.
+func (m model) exampleValue(record string, f *ast.Field) (value any) {
+	tag := tagOf(f)
+	for _, at := range m.occurrences(record) {
+		for _, item := range slices.Concat(at.mappings...) {
+			if item.Key != tag.Get("json") {
+				continue
 			}
-		case []any:
-			for _, element := range v {
-				if found := all(element, path); found != nil {
-					return []any{found}
-				}
+			if n, scalar := item.Value.(*yaml.Node); !scalar || n.Value != tag.Get("default") && n.Value != tag.Get("off") {
+				return m.brief(m.recordIn(f.Type), item.Value)
 			}
+			value = item.Value
 		}
-		return nil
 	}
-	text, err := writeExample(all(document, path))
-	if err != nil {
-		return ""
+	return value
+}
+
+// brief shortens the example of a record to its first entry, and that to its required keys and a few others.
+func (m model) brief(record string, v any) any {
+	if record == "" {
+		return v
 	}
-	return string(text)
+	if list, ok := v.([]any); ok {
+		return []any{m.brief(record, list[0])}
+	}
+	const few = 3
+	kept := mapping{}
+	for _, one := range v.(mapping) {
+		if f := m.field(record, one.Key); len(kept) < few || f != nil && tagOf(f).Get("required") == "true" {
+			kept = append(kept, item{one.Key, m.brief(m.recordAt(record, one.Key), one.Value)})
+		}
+	}
+	return kept
 }

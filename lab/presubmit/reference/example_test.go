@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/pharos-lb/pharos/cluster/config"
 )
 
 var (
@@ -14,9 +16,45 @@ var (
 	recordRow    = regexp.MustCompile(`(?m)^\| \[([^.]+)\.\]`)
 )
 
+const root = "../../.."
+
+func modelOf(t *testing.T, dir, examples string) model {
+	t.Helper()
+	document, err := readDocument(filepath.Join(root, examples))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := load(filepath.Join(root, dir), document)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+func pageOf(t *testing.T, dir, examples string) string {
+	t.Helper()
+	page, err := modelOf(t, dir, examples).page()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(page)
+}
+
+// apply replaces the whole configuration, so a fragment that is valid by itself would remove everything else.
+func TestAFragmentAloneIsRejected(t *testing.T) {
+	blocks := exampleBlock.FindAllStringSubmatch(pageOf(t, "cluster/config", "cluster/config/everykey"), -1)
+	if len(blocks) < 100 {
+		t.Fatalf("only %d examples were found", len(blocks))
+	}
+	for _, block := range blocks[1:] { // The first is a whole document.
+		if _, err := config.Parse("", []byte(block[1])); err == nil {
+			t.Errorf("this example is a valid document:\n%s", block[1])
+		}
+	}
+}
+
 // This test reads the pages as a user does, and knows nothing of how their examples were chosen.
 func TestEveryKeyHasAnExample(t *testing.T) {
-	const root = "../../.."
 	for _, tt := range []struct {
 		folder, examples string
 		values           []string // forms of values that must be shown as well
@@ -25,15 +63,8 @@ func TestEveryKeyHasAnExample(t *testing.T) {
 		{"node/nodefile", "node/nodefile/testdata/example/pharos.yaml", nil},
 	} {
 		t.Run(tt.folder, func(t *testing.T) {
-			document, err := readDocument(filepath.Join(root, tt.examples))
-			if err != nil {
-				t.Fatal(err)
-			}
-			page, err := Make(filepath.Join(root, tt.folder), document)
-			if err != nil {
-				t.Fatal(err)
-			}
-			_, tables, _ := strings.Cut(string(page), "\n## ")
+			page := pageOf(t, tt.folder, tt.examples)
+			tables := page[strings.Index(page, "Top-level keys\n"):]
 			if !valueRow.MatchString(tables) || !recordRow.MatchString(tables) {
 				t.Fatal("no keys were found on the page")
 			}
@@ -77,11 +108,19 @@ func keysShown(t *testing.T, text string) map[string]bool {
 		}
 	}
 	for _, block := range exampleBlock.FindAllStringSubmatch(text, -1) {
-		example, err := readExamples([]byte(block[1]))
+		example, err := readExamples([]byte(withTopLevelKey(block[1])))
 		if err != nil {
 			t.Fatalf("%v in the example\n%s", err, block[1])
 		}
-		add("All", example)
+		add("Top-level keys", example)
 	}
 	return keys
+}
+
+// withTopLevelKey does what the comment "# under KEY:" tells the reader.
+func withTopLevelKey(example string) string {
+	if rest, ok := strings.CutPrefix(example, "# under "); ok {
+		return strings.ReplaceAll(rest, "\n", "\n  ")
+	}
+	return example
 }

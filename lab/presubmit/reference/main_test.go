@@ -22,17 +22,19 @@ type Config struct {
 // Pool is one set.
 type Pool struct {
 	Weight *int ` + "`json:\"weight\" default:\"1\" range:\"(0..256\" off:\"-1\"` // a | share" + `
-	// Mode is how Weight counts.
+	// Mode is how the weight counts.
 	Mode Mode ` + "`json:\"mode\" required:\"true\" words:\"a b\" for:\"http\"`" + `
-	// On counts with Weight.
-	On bool ` + "`json:\"on\"`" + `
-	// Most is what it may have. Absent: no limit.
-	Most int ` + "`json:\"most\"`" + `
-	Spare *Spare ` + "`json:\"spare\"` // with On or Weight" + `
-	Other *Spare ` + "`json:\"other\"`" + `
+	On bool ` + "`json:\"on\"`" + ` // On (RFC 1) is sent
+	// Most is what it may have. Absent: no limit. It is the default size.
+	Most int ` + "`json:\"most\" unit:\"bytes\" range:\"1024..3145728\"`" + `
+	Spare *Spare ` + "`json:\"spare\"` // a standby; absent: none. More follows" + `
+	Other *Empty ` + "`json:\"other\"`" + `
 }
 
-// Spare stands in by its Rank. Nobody has to name it.
+// Empty has nothing to set. Nobody has to name it.
+type Empty struct{}
+
+// Spare stands in.
 type Spare struct {
 	Rank int ` + "`json:\"rank\"`" + `
 }
@@ -47,14 +49,17 @@ type Unused struct{ X int ` + "`json:\"x\"`" + ` }
 	if err := os.WriteFile(filepath.Join(dir, "x.go"), []byte(source), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	got, err := Make(dir, []byte("pools: [{weight: 3, mode: a}]"))
+	m, err := load(dir, []byte("pools: [{weight: 3, mode: a}]"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, tables, _ := strings.Cut(string(got), "`make generate`.\n")
-	want := `
-## All
-
+	got, err := m.page()
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, tables, _ := strings.Cut(string(got), "\n## Top-level keys\n")
+	tables, _, _ = strings.Cut(tables, "\n## Variables\n")
+	want := strings.ReplaceAll(`
 | key | meaning | value | default |
 |---|---|---|---|
 | [pools.](#pools) | Sets of servers. | list |  |
@@ -63,34 +68,44 @@ type Unused struct{ X int ` + "`json:\"x\"`" + ` }
 
 One set.
 
-` + "```yaml\npools:\n  - weight: 3\n    mode: a\n```" + `
+'''yaml
+# under pools:
+- weight: 3
+  mode: a
+'''
 
 | key | meaning | value | default |
 |---|---|---|---|
-| ` + "`weight`" + ` | A \| share | number; above 0 to 256; -1 turns it off | ` + "`1`" + ` |
-| ` + "`mode`" + ` | How ` + "`weight`" + ` counts. | a, b; with http | required |
-| ` + "`on`" + ` | Counts with ` + "`weight`" + `. | true or false | ` + "`false`" + ` |
-| ` + "`most`" + ` | What it may have. | number | no limit |
-| [spare.](#poolsspare) | With ` + "`on` or `weight`" + ` |  |  |
-| [other.](#poolsspare) | Stands in by its ` + "`rank`" + ` |  |  |
+| 'weight' | A \| share. | number; above 0, up to 256; -1 turns it off | '1' |
+| 'mode' | How the weight counts. | a, b; for http listeners | required |
+| 'on' | On (RFC 1) is sent. | true or false | 'false' |
+| 'most' | What it may have. It is the default size. | size in bytes; 1KiB to 3MiB | no limit |
+| [spare.](#poolsspare) | A standby. More follows. | mapping | none |
+| [other.](#poolsother) | Has nothing to set. | mapping |  |
 
-` + "`mode`" + `:
+Values of 'mode':
 
-- ` + "`a`" + `: twice
-- ` + "`b`" + `
+- 'a': twice
+- 'b'
 
 ## pools.spare
 
-Stands in by its ` + "`rank`" + `. Nobody has to name it.
+Stands in.
 
 | key | meaning | value | default |
 |---|---|---|---|
-| ` + "`rank`" + ` |  | number |  |
-`
+| 'rank' |  | number |  |
+
+## pools.other
+
+Has nothing to set. Nobody has to name it.
+
+It has no keys.
+`, "'", "`")
 	if diff := cmp.Diff(want, tables); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if _, err := Make(t.TempDir(), nil); err == nil {
-		t.Error("a folder without a model was read")
+	if _, err := load(t.TempDir(), nil); err == nil {
+		t.Error("a directory without a model was read")
 	}
 }

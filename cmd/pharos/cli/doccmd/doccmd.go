@@ -22,7 +22,9 @@ import (
 
 // Commands is the [cli.Family] of this package.
 func Commands(o *cli.Options) []*cobra.Command {
-	return []*cobra.Command{newDocsCommand(o), newVersionCommand(o), newManPagesCommand()}
+	manual := newDocsCommand(o)
+	manual.AddCommand(newSchemaCommand())
+	return []*cobra.Command{manual, newVersionCommand(o), newManPagesCommand()}
 }
 
 // referenceTopic is the page that is next to the source from which it is made, and not with the others.
