@@ -6,7 +6,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"io"
 	"net"
 	"os"
@@ -32,19 +31,19 @@ func NewRoot(version string, families ...Family) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "pharos",
 		Short: "A load balancer for nodes that share a virtual IP",
-		Long: `Pharos balances load over your servers from three or more equal nodes that share
-a virtual IP (VIP) and announce it to your routers by BGP.
+		Long: `Pharos is a load balancer for HTTP, TCP and UDP. Its nodes share virtual IPs
+(VIPs), and announce them by BGP or ARP.
 
-Commands that contact a node use the credentials in the data directory of the node
-on this machine. Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 4 not known
-whether the change was made.`,
+To get started, read "pharos docs install". "pharos docs WORD" explains a
+configuration key, or searches the manual.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
 	Group(root)
 	root.Version = version
 	root.SetVersionTemplate("pharos {{.Version}}\n")
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return Usage(cmd, "%v", err) })
+	root.SetFlagErrorFunc(flagError)
+	groupCommands(root)
 	root.CompletionOptions.HiddenDefaultCmd = true
 
 	dir := cmp.Or(os.Getenv("PHAROS_DIR"), DefaultDir)
@@ -83,21 +82,21 @@ func Args(least, most int, names string) cobra.PositionalArgs {
 	}
 }
 
+// groupAnnotation marks the commands that Group has made.
+const groupAnnotation = "group"
+
 // Group makes a command that only has subcommands. Without one it prints its help, and an
 // unknown subcommand is wrong usage.
 func Group(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
 	cmd.AddCommand(subcommands...)
 	cmd.Args = cobra.ArbitraryArgs
+	cmd.Annotations = map[string]string{groupAnnotation: "true"}
 	cmd.SuggestionsMinimumDistance = 2
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return cmd.Help()
 		}
-		hint := ""
-		if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-			hint = fmt.Sprintf(", did you mean %q?", near[0])
-		}
-		return Usage(cmd, "there is no command \"%s %s\"%s", cmd.CommandPath(), args[0], hint)
+		return unknownCommand(cmd, args[0])
 	}
 	return cmd
 }

@@ -18,8 +18,8 @@ func newDecapCommand() *cobra.Command {
 	var cleanUp bool
 	cmd := &cobra.Command{
 		Use:   "decap --from NODE,... --vip ADDRESS,...",
-		Short: "On a server of a pool: unpack the packets that nodes send through a tunnel",
-		Long: `Run this on the servers of a pool whose listener forwards in mode tunnel. The
+		Short: "On a backend server: decapsulate the nodes' tunnel packets",
+		Long: `Run this on the servers of a pool whose listener forwards in tunnel mode. The
 kernel then unpacks the clients' packets that the nodes send in the tunnel, until
 this command gets SIGTERM or SIGINT.
 

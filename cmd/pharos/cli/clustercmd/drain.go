@@ -112,6 +112,7 @@ func newUndrainCommand(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "undrain NODE",
 		Short:             "Bring a drained node back into service",
+		Long:              `Undo "pharos drain": the node opens its listeners and announces its VIPs again.`,
 		Args:              cli.Args(1, 1, "the NODE's name"),
 		ValidArgsFunction: o.CompleteArgs(cli.NodeNames),
 		RunE: func(cmd *cobra.Command, args []string) error {

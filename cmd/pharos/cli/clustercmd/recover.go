@@ -36,7 +36,7 @@ func newRecoverCommand(o *cli.Options) *cobra.Command {
 	var token string
 	cmd := &cobra.Command{
 		Use:   "recover [MEMBER]",
-		Short: "Bring this machine's node back into the cluster after its log was damaged",
+		Short: "Repair a node's Raft log, or a cluster that has lost its quorum",
 		Long: `Rejoin this machine's node to its cluster, with a new Raft log. The node keeps its
 name, certificate and configuration. If it is running, it keeps serving traffic, and
 switches to the new log automatically.
@@ -48,7 +48,7 @@ quorum without this node. A node that is no longer a member needs --token, and g
 new certificate.
 
 With --alone, the cluster is re-created with this node as its only member. Use this
-for a single-node cluster, or when a majority of the members is permanently lost.
+for a single-node cluster, or when the quorum is permanently lost.
 The command shows what it will do and asks for confirmation, unless --yes is given.
 Changes that this node had not received are lost. If its log is damaged, join tokens
 and operator revocations may also be lost.

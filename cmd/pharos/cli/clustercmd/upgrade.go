@@ -31,7 +31,7 @@ func newUpgradeCommand(o *cli.Options) *cobra.Command {
 	var request handover.Request
 	cmd := &cobra.Command{
 		Use:   "upgrade",
-		Short: "Replace the process of this machine's node by a new one, without an interruption",
+		Short: "Hand this node over to a new binary, or reload its node file",
 		Long: `Replace the process of this machine's node by a new one, after its binary or its
 node file was changed.
 

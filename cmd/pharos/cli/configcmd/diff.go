@@ -27,9 +27,12 @@ func newDiffCommand(o *cli.Options) *cobra.Command {
 	var exitCode, requests bool
 	cmd := &cobra.Command{
 		Use:   "diff -f FILE | VERSION [VERSION]",
-		Short: "Show what apply would change, or the differences between versions",
-		Long: `Check a configuration document, and compare it with the configuration on the queried
-node. Or compare an earlier version with another version, or with the current one.
+		Short: "Show what apply would change, or compare versions or routing",
+		Long: `Compare configurations:
+  -f FILE          check the document, and compare it with the current configuration
+  VERSION          compare an earlier version with the current one
+  VERSION VERSION  compare two versions
+
 Nothing changes. The exit code is 0 whether there are differences or not; with
 --exit-code it is 1 if there are. An operator with the role view may do this too, but is
 not told whether a password or another credential differs.

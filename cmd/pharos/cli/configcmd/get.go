@@ -20,14 +20,14 @@ func newGetCommand(o *cli.Options) *cobra.Command {
 	kinds := configdoc.Kinds()
 	cmd := &cobra.Command{
 		Use:   "get [KIND [NAME]]",
-		Short: "Show the cluster's configuration, its neighbors and its announcements",
+		Short: "Show the configuration, BGP neighbors and announcements",
 		Long: `Show the cluster's configuration, whole or in part. The kinds are
 ` + strings.Join(kinds[:7], ", ") + `,
 ` + strings.Join(kinds[7:], ", ") + `. The name of a route is
 LISTENER/ROUTE, that of a server POOL/SERVER. The whole configuration with -o yaml
 is a document for "pharos apply". --version shows an earlier version.
 
-A node that cannot reach a majority of the members shows its last known configuration. It
+A node that has no quorum shows its last known configuration. It
 says so on standard error, and as "stale" in -o json.
 
 Neighbors are shown with the BGP session that each node has with them; -o yaml shows only

@@ -16,7 +16,7 @@ import (
 func newTrialCommand(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "trial",
-		Short: "Show the configuration that is on trial, or the result of the last trial",
+		Short: "Show or abort a change that is on trial (--canary, --confirm)",
 		Long: `Show the configuration that "pharos apply --canary" or "--confirm" has put on trial: what
 it changes, who started it and when it ends. For a canary, it also compares the traffic on
 that node with the other nodes. After the end, it shows the outcome, until the

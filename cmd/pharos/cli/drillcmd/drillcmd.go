@@ -30,7 +30,7 @@ const (
 func newDrillCommand(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drill",
-		Short: "Run failover drills: break the cluster on purpose and see what clients lose",
+		Short: "Test failover: inject a fault, and measure what clients lose",
 		Long: `Inject a fault into the cluster while sending new connections to its VIP, and
 evaluate what the clients and the router observed.
 
@@ -102,6 +102,7 @@ func newListCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List the drills",
+		Long:  `List the drills that "pharos drill run" can run. "pharos drill describe NAME" has the details.`,
 		Args:  drillArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			views := cli.Map(drill.Scenarios(), drillViewOf)
@@ -119,6 +120,7 @@ func newDescribeCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "describe NAME",
 		Short: "Describe what a drill breaks, and how it is judged",
+		Long:  `Describe what a drill breaks, and how it is judged. Nothing is run.`,
 		Args:  drillArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, err := drill.Find(args[0])

@@ -27,7 +27,7 @@ const historyOff = "off"
 
 func (h *historyFlags) register(cmd *cobra.Command) {
 	h.asked = true
-	cmd.Flags().StringVar(&h.dir, "history", "", "folder to keep the report in, or off (default ~/.local/state/pharos/drills, or under $XDG_STATE_HOME)")
+	cmd.Flags().StringVar(&h.dir, "history", "", "directory to keep the report in, or off (default ~/.local/state/pharos/drills, or under $XDG_STATE_HOME)")
 }
 
 // check finds the directory before the drill breaks anything. A directory that was named must be

@@ -80,6 +80,17 @@ func newRunCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run NAME",
 		Short: "Run a drill and judge what the clients saw",
+		Long: `Inject a fault while sending new connections to a VIP, revert the fault, and compare
+what the clients saw with the drill's limits. "pharos drill list" lists the drills.
+
+The drill runs in a lab on this machine, unless you name another place:
+  --cluster  a real cluster, whose nodes inject and revert the fault themselves
+  --target   any load balancer, with your own --inject and --revert commands
+
+A drill on a real cluster affects real traffic. Try it with --dry-run first.
+
+Exit codes: 0 the run is valid and within all limits; 1 a limit was exceeded; 2
+wrong usage; 3 the run is invalid or did not finish, and proves nothing.`,
 		Example: `  pharos drill run node-kill --node n2
   pharos drill run drain --repeat 20 -o json
   pharos drill run node-kill --cluster 10.0.1.2 --router 'ssh tor1' --node n2
@@ -187,7 +198,9 @@ func newSpreadCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "spread",
 		Short: "Measure how new connections spread over the nodes",
-		Args:  drillArgs(cobra.NoArgs),
+		Long: `Open many connections to a VIP, and count how many each node receives. The exit code
+is 1 if a node's share deviates from an even one by more than --max-deviation.`,
+		Args: drillArgs(cobra.NoArgs),
 		RunE: flags.inEnvironment(func(cmd *cobra.Command, _ []string) error {
 			env, err := flags.environment(cmd.Context())
 			if err != nil {
@@ -218,7 +231,7 @@ type safetyFlags struct{ lost, healthy int }
 func (c *safetyFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.IntVar(&c.lost, "max-lost", -1, "revert the fault as soon as more than this many requests are lost (negative: no limit)")
-	flags.IntVar(&c.healthy, "min-healthy", 0, "with --cluster: begin only if this many nodes are healthy and no rollout is running, and end the fault when other nodes become unhealthy")
+	flags.IntVar(&c.healthy, "min-healthy", 0, "with --cluster: start only if this many nodes are healthy and no rollout is running, and end the fault when other nodes become unhealthy")
 }
 
 func (c *safetyFlags) limits() (drill.Care, error) {

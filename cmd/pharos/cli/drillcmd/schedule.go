@@ -25,7 +25,7 @@ func newScheduleCommand(o *cli.Options) *cobra.Command {
 		Long: `Run chosen drills each week from this machine, which should be on the client side
 and not a node. "pharos drill schedule serve" runs the schedule.
 
-A drill begins only if enough nodes are healthy, none is drained, nothing is being
+A drill starts only if enough nodes are healthy, none is drained, nothing is being
 rolled out and no other drill runs. It stops immediately if too many requests are
 lost.`,
 		Args: drillArgs(cobra.NoArgs),

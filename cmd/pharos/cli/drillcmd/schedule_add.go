@@ -96,10 +96,10 @@ is over. Then it is skipped, and the report says why.`,
 	f.StringVar(&d.Drill, "drill", "", "the drill to run, from \"pharos drill list\"")
 	f.StringVar(&d.Weekly, "weekly", "", "day and time, such as \"Tue 03:00\"")
 	f.StringVar(&d.Zone, "zone", "UTC", "time zone of --weekly, such as Europe/Berlin")
-	f.DurationVar(&window, "window", time.Hour, "how long after its scheduled time the drill may still begin")
+	f.DurationVar(&window, "window", time.Hour, "how long after its scheduled time the drill may still start")
 	f.StringVar(&d.Webhook, "webhook", "", "URL that gets a report of each drill, in JSON")
 	f.StringVar(&d.SecretFile, "webhook-secret-file", "", "file with a key that signs the reports")
-	f.StringVar(&kept, "history", "", "folder to keep the reports in, or off (default: the same as for \"pharos drill history\")")
+	f.StringVar(&kept, "history", "", "directory to keep the reports in, or off (default: the same as for \"pharos drill history\")")
 	run.Flags().VisitAll(func(shared *pflag.Flag) {
 		if slices.Contains(unscheduledFlags, shared.Name) {
 			return
@@ -111,7 +111,7 @@ is over. Then it is skipped, and the report says why.`,
 		case "max-lost":
 			own.Usage, own.DefValue = "revert the fault as soon as more than this many requests are lost (negative: no limit)", strconv.Itoa(scheduledLost)
 		case "min-healthy":
-			own.Usage, own.DefValue = "with --cluster: begin only if this many nodes are healthy and no rollout is running", strconv.Itoa(scheduledHealthy)
+			own.Usage, own.DefValue = "with --cluster: start only if this many nodes are healthy and no rollout is running", strconv.Itoa(scheduledHealthy)
 		}
 		f.AddFlag(&own)
 	})

@@ -32,7 +32,7 @@ func newAuditCommand(o *cli.Options) *cobra.Command {
 	f := &auditFlags{last: 50}
 	cmd := &cobra.Command{
 		Use:   "audit",
-		Short: "Show who did what on all nodes: changes, refusals, drains, drills and logins",
+		Short: "Show the audit log: who did what, on all nodes",
 		Long: `Show the latest events of all nodes, the newest last. Each node records what it was asked to
 do, by whom, from where, and the outcome. The other nodes keep copies, so the records survive
 the loss of a node. You can query any node, even without a quorum.

@@ -16,9 +16,9 @@ import (
 func newCertificateCommand(o *cli.Options) *cobra.Command {
 	return cli.Group(&cobra.Command{
 		Use:   "certificate",
-		Short: "Show when the listeners' certificates expire, and order new ones",
-		Long: `Show when the listeners' TLS certificates expire, and order new ones from their
-certificate authority.`,
+		Short: "List and renew the listeners' TLS certificates",
+		Long: `"list" shows when the listeners' TLS certificates expire, and "renew" orders a new one
+from its ACME CA. Certificates are added in the configuration: see "pharos docs certificates".`,
 	}, newCertificateListCommand(o), newCertificateRenewCommand(o))
 }
 
@@ -42,10 +42,10 @@ time of the next renewal and, if the last order failed, the reason.`,
 func newCertificateRenewCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "renew NAME",
-		Short: "Order a new certificate from its authority now",
-		Long: `Order a new certificate from its authority now, even if an order has just failed.
+		Short: "Order a new certificate from its ACME CA now",
+		Long: `Order a new certificate from its ACME CA now, even if an order has just failed.
 The command does not wait: "pharos certificate list" shows the result. The cluster
-renews certificates automatically, and authorities limit how many they issue per
+renews certificates automatically, and CAs limit how many they issue per
 domain, so use this only when needed.`,
 		Example:           "  pharos certificate renew api",
 		Args:              cli.Args(1, 1, "the NAME of a certificate"),

@@ -35,7 +35,12 @@ const roleHelp = `  view     see everything but secrets
   admin    everything: change the configuration and the members, and run drills`
 
 func newOperatorCommand(o *cli.Options) *cobra.Command {
-	return cli.Group(&cobra.Command{Use: "operator", Short: "Create, list and revoke certificates for people who manage the cluster from other machines"}, newOperatorCreateCommand(o), newOperatorListCommand(o), newOperatorRevokeCommand(o))
+	return cli.Group(&cobra.Command{
+		Use:   "operator",
+		Short: "Create, list and revoke client certificates for operators",
+		Long: `An operator's client certificate lets a person manage the cluster from another
+machine. "create" issues one, "list" shows them, and "revoke" makes them invalid.`,
+	}, newOperatorCreateCommand(o), newOperatorListCommand(o), newOperatorRevokeCommand(o))
 }
 
 func newOperatorCreateCommand(o *cli.Options) *cobra.Command {

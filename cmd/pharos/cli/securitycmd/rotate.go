@@ -157,7 +157,11 @@ func unfinishedRotation(answer *pharosv1.RotateResponse, waited time.Duration) e
 }
 
 func newGossipKeyCommand(o *cli.Options) *cobra.Command {
-	cmd := &cobra.Command{Use: "gossip-key", Short: "Replace the key that encrypts the heartbeats"}
+	cmd := &cobra.Command{
+		Use:   "gossip-key",
+		Short: "Rotate the key that encrypts the heartbeats",
+		Long:  `The members encrypt their heartbeats with a shared key. "rotate" replaces it.`,
+	}
 	cli.Group(cmd)
 	cmd.AddCommand(newRotateCommand(&rotation{o: o, secret: "gossip-key", done: func(w io.Writer) {
 		fmt.Fprintln(w, "All members use the new gossip key, and the old one is deleted.")
@@ -167,7 +171,12 @@ func newGossipKeyCommand(o *cli.Options) *cobra.Command {
 }
 
 func newSecretsCommand(o *cli.Options) *cobra.Command {
-	cmd := &cobra.Command{Use: "secrets", Short: "Replace the key that encrypts the cluster's secrets"}
+	cmd := &cobra.Command{
+		Use:   "secrets",
+		Short: "Rotate the key that encrypts the cluster's secrets",
+		Long: `The cluster stores private keys and passwords encrypted. "rotate" replaces the
+encryption key.`,
+	}
 	cli.Group(cmd)
 	cmd.AddCommand(newRotateCommand(&rotation{o: o, secret: "secrets", done: func(w io.Writer) {
 		fmt.Fprintln(w, "All secrets of the cluster are encrypted with the new key, and the old one is deleted.")
@@ -186,10 +195,12 @@ who has the old key can still read copies of a node's old Raft log.`))
 func newCACommand(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ca",
-		Short: "Print the cluster's CA certificate, for clients of the HTTP API",
+		Short: "Print the cluster's CA certificate, or rotate the CA",
 		Long: `Print the cluster's CA certificate. It is read from the node or operator files on this
 machine or, with a token, fetched from the node at --address. Clients of the HTTP API, such
-as curl, need it to verify the nodes' certificates. It is not secret.`,
+as curl, need it to verify the nodes' certificates. It is not secret.
+
+"pharos ca rotate" replaces the CA.`,
 		Example: "  pharos ca > ca.pem\n  curl --cacert ca.pem https://10.0.0.1:7443/v1/openapi.json",
 		Args:    cli.Args(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -230,7 +241,7 @@ func newCARotateCommand(o *cli.Options) *cobra.Command {
 		fmt.Fprintln(w, "All members have certificates from the new CA, and trust only that CA.")
 	}}
 	cmd := newRotateCommand(r,
-		"Replace the cluster's certificate authority, and wait until all members use the new one",
+		"Replace the cluster's CA, and wait until all members use the new one",
 		`Replace the certificate authority, which is valid for ten years, and the certificates of
 all members.
 
@@ -241,7 +252,7 @@ trust both CAs, the new CA issues new certificates and tokens, and "pharos ca" p
 both CAs. --grace 0s retires the old CA immediately; use it if the CA's key may have
 leaked. You can change the grace period before it ends.`)
 	cmd.Example = "  pharos ca rotate --grace 168h\n  pharos ca rotate --grace 0s"
-	cmd.Flags().DurationVar(&r.grace, "grace", 0, "how long the old authority stays valid, up to 2160h")
+	cmd.Flags().DurationVar(&r.grace, "grace", 0, "how long the old CA stays valid, up to 2160h")
 	return cmd
 }
 

@@ -23,7 +23,12 @@ type tokenView struct {
 }
 
 func newTokenCommand(o *cli.Options) *cobra.Command {
-	return cli.Group(&cobra.Command{Use: "token", Short: "Create tokens for new nodes and for programs"}, newTokenCreateCommand(o), newTokenListCommand(o), newTokenRevokeCommand(o))
+	return cli.Group(&cobra.Command{
+		Use:   "token",
+		Short: "Create, list and revoke API tokens, and create join tokens",
+		Long: `A join token lets one new node join the cluster. An API token lets a program use the
+API with a role. "create" makes both kinds; "list" and "revoke" are for API tokens.`,
+	}, newTokenCreateCommand(o), newTokenListCommand(o), newTokenRevokeCommand(o))
 }
 
 func newTokenCreateCommand(o *cli.Options) *cobra.Command {

@@ -17,7 +17,12 @@ import (
 )
 
 func newExportCommand(o *cli.Options) *cobra.Command {
-	return cli.Group(&cobra.Command{Use: "export", Short: "Export the servers in another format"}, newExportSQLCommand(o))
+	return cli.Group(&cobra.Command{
+		Use:   "export",
+		Short: "Export the servers as SQL",
+		Long: `Export the servers of all pools. The only format is "sql", for PostgreSQL.
+To export the configuration, run "pharos get -o yaml".`,
+	}, newExportSQLCommand(o))
 }
 
 func newExportSQLCommand(o *cli.Options) *cobra.Command {

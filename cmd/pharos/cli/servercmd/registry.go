@@ -18,15 +18,19 @@ import (
 func newRegistryCommand(o *cli.Options) *cobra.Command {
 	return cli.Group(&cobra.Command{
 		Use:   "registry",
-		Short: "Show the state of the table of servers in PostgreSQL, and accept its changes",
+		Short: "Show the PostgreSQL table of servers, and accept its changes",
+		Long: `Pools can take their servers from a PostgreSQL table: see "pharos docs postgresql".
+"show" prints the state of that table, and "accept" lets a pending change take effect.`,
 	}, newRegistryShowCommand(o), newRegistryAcceptCommand(o))
 }
 
 func newRegistryShowCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show",
-		Short: "Show the pools whose servers come from the table, when it was read, and pending changes",
-		Args:  cli.Args(0, 0, ""),
+		Short: "Show the table's pools, its last read and its pending changes",
+		Long: `Show the pools whose servers come from the PostgreSQL table, when the table was last
+read, and the changes that wait for "pharos registry accept".`,
+		Args: cli.Args(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return cli.Call(o, cmd, (*client.Client).GetRegistry, &pharosv1.GetRegistryRequest{}, func(answer *pharosv1.RegistryStatus) error {
 				view := views.RegistryOf(answer)

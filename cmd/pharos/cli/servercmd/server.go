@@ -29,9 +29,10 @@ func Commands(o *cli.Options) []*cobra.Command {
 func newServerCommand(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "server",
-		Short: "List servers, take them out of service, and bring them back",
-		Long: `List the servers of all pools, take them out of service and back, or change their
-weights, on all nodes at once. Such a change lasts until you change it again or
+		Short: "List, add, remove, drain and weight the servers of pools",
+		Long: `"list" shows the backend servers of all pools. "drain" and "maintenance" take servers
+out of service, "ready" puts them back, and "weight" changes their share of the
+traffic, on all nodes at once. Such a change lasts until you change it again or
 remove the server from the configuration. It survives restarts, and applying a
 document does not undo it.
 

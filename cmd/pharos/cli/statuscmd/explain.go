@@ -17,11 +17,18 @@ import (
 )
 
 func newExplainCommand(o *cli.Options) *cobra.Command {
-	cmd := &cobra.Command{Use: "explain", Short: "Explain the decisions of the nodes"}
+	cmd := &cobra.Command{
+		Use:   "explain",
+		Short: "Explain how a request is routed, or why a VIP is announced",
+		Long: `Ask the nodes for the reasons of their decisions. "request" shows what they would do
+with a request, and "vip" shows why they announce a VIP or not. Neither changes anything.`,
+	}
 	cli.Group(cmd)
 	cmd.AddCommand(&cobra.Command{
-		Use:               "vip NAME",
-		Short:             "Explain for each node why it announces a VIP, or why not",
+		Use:   "vip NAME",
+		Short: "Explain for each node why it announces a VIP, or why not",
+		Long: `Show for each node whether it announces a VIP and, if it does not, the reason.
+"pharos docs reasons" explains each reason code, and what to do about it.`,
 		Args:              cli.Args(1, 1, "the NAME of a VIP"),
 		ValidArgsFunction: o.CompleteArgs(vipNames),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -21,8 +21,14 @@ func Commands(o *cli.Options) []*cobra.Command {
 func newStatusCommand(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Show the state of a node, and of the other members as it sees them",
-		Args:  cli.Args(0, 0, ""),
+		Short: "Show the state of a node, its VIPs, its servers and the cluster",
+		Long: `Show the state of this machine's node, or of the node at --address: the Raft leader,
+the configuration version, warnings, VIPs, BGP neighbors, listeners, servers,
+certificates, and the other members as this node sees them.
+
+The exit code is 0 if the node answers, even if it reports warnings. To find out why
+a VIP is not announced, run "pharos explain vip NAME".`,
+		Args: cli.Args(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return o.Ask(cmd, 0, func(ctx context.Context, client *client.Client) error {
 				answer, err := client.Status(ctx, &pharosv1.StatusRequest{})

@@ -58,7 +58,7 @@ has shown. --after does the same for a later run.`,
 		},
 	}
 	cmd.Flags().StringSliceVar(&kinds, "kind", nil, "show only these kinds: config, operation, server, member, vip")
-	cmd.Flags().Uint64Var(&after, "after", 0, "begin with what has changed since this revision")
+	cmd.Flags().Uint64Var(&after, "after", 0, "start with what has changed since this revision")
 	return cmd
 }
 

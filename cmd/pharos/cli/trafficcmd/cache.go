@@ -19,7 +19,7 @@ func newCacheCommand(o *cli.Options) *cobra.Command {
 	return cli.Group(&cobra.Command{
 		Use:   "cache",
 		Short: "Show cache usage, and purge cached responses",
-		Long:  `Show the usage of the routes' in-memory caches, and purge cached responses.`,
+		Long:  `"list" shows the usage of the routes' in-memory caches, and "purge" removes cached responses.`,
 	}, newCacheListCommand(o), newCachePurgeCommand(o))
 }
 

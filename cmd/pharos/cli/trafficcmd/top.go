@@ -116,7 +116,9 @@ view, and ? lists its keys. Otherwise, or with -o, it is one table, or JSON.
 Figures are per second, averaged over the last 10 to 20 seconds. An error is a
 response with a status of 5xx, or a connection that failed because of a node or a
 server. A client error is a response with a status of 4xx. The route LISTENER/(none)
-has the requests that no route takes. NO_COLOR in the environment switches colors off.`
+has the requests that no route takes. NO_COLOR in the environment switches colors off.
+
+"pharos top clients" lists the busiest clients.`
 	cmd.Example = "  pharos top\n  pharos top --view routes\n  pharos top --view servers --by errors --filter shop/ -o json"
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {

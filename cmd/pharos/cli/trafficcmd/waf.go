@@ -19,7 +19,8 @@ func newWAFCommand(o *cli.Options) *cobra.Command {
 	return cli.Group(&cobra.Command{
 		Use:   "waf",
 		Short: "Show what the web application firewall has found",
-		Long:  "Show what the web application firewall has found in the requests of listeners with waf.",
+		Long: `"report" shows what the web application firewall (WAF) has found. To turn the firewall
+on, see "pharos docs waf".`,
 	}, newWAFReportCommand(o))
 }
 
@@ -29,8 +30,8 @@ func newWAFReportCommand(o *cli.Options) *cobra.Command {
 		Use:   "report [ID]",
 		Short: "Show which requests were blocked, or would have been, and how to let them pass",
 		Long: `Show which rules have flagged requests as attacks, on all nodes: for each rule and
-path, how many requests there were, and the last one as an example. In mode detect,
-these requests were allowed; in mode block, they were refused.
+path, how many requests there were, and the last one as an example. In detect mode,
+these requests were allowed; in block mode, they were refused.
 
 To fix a false positive, copy the rule's line from below the table into waf.exclude
 of the listener or route.
