@@ -26,14 +26,14 @@ func TestTheManualHasAllFields(t *testing.T) {
 		return words
 	}
 	manual := func(heading string) []string {
-		_, section, _ := strings.Cut(read("../cmd/pharos/docs/monitoring.md"), "\n## "+heading+"\n")
+		_, section, _ := strings.Cut(read("../cmd/pharos/docs/logs.md"), "\n## "+heading+"\n")
 		section, _, _ = strings.Cut(section, "\n## ")
 		return find("(?m)^\\| `([a-z_-]+)` \\|", section)
 	}
 	sorted := func(words []string) []string { slices.Sort(words); return slices.Compact(words) }
 
 	fields := find(`[{,]"([a-z_]+)":`, read("observe/accesslog/record.go"))
-	if diff := cmp.Diff(sorted(fields), sorted(manual("The access log"))); diff != "" {
+	if diff := cmp.Diff(sorted(fields), sorted(manual("Access log fields"))); diff != "" {
 		t.Errorf("fields (-code +manual):\n%s", diff)
 	}
 }

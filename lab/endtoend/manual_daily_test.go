@@ -55,7 +55,8 @@ func (r *reader) worksEveryDay() {
 
 func (r *reader) observes() {
 	first := r.read(filepath.Join(r.home, "cluster.yaml"))
-	r.applies(strings.NewReplacer("name: canary", "name: shop", "pool: canary", "pool: shop").Replace(first) + r.document("access_log:") + r.document("tracing:"))
+	logs := r.manual.document(r.t, "logs", "access_log:") + r.manual.document(r.t, "logs", "tracing:")
+	r.applies(strings.NewReplacer("name: canary", "name: shop", "pool: canary", "pool: shop").Replace(first) + logs)
 	r.does("b1", "ip address add 10.0.0.5/32 dev lo")
 	r.does("tor1", "ip route add 10.0.0.5 via 10.0.21.2")
 	collector := r.receive("b1", "10.0.0.5:4318")

@@ -4,19 +4,21 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// TestTheManualHasAllMetrics compares the table at the end of the manual's page with the code.
+// TestTheManualHasAllMetrics compares the manual's table with the code.
 func TestTheManualHasAllMetrics(t *testing.T) {
-	const file, head = "../../../cmd/pharos/docs/monitoring.md", "| metric | type | labels | what it is |\n|---|---|---|---|\n"
+	const file, head = "../../../cmd/pharos/docs/metrics.md", "| metric | type | labels | meaning |\n|---|---|---|---|\n"
 	types := map[string]string{}
 	for _, found := range regexp.MustCompile(`(?m)^# TYPE (\w+) (\w+)$`).FindAllStringSubmatch(string(textOf(sample())), -1) {
 		types[found[1]] = found[2]
 	}
 	var table strings.Builder
-	for _, m := range catalogue {
+	byName := func(a, b *metric) int { return strings.Compare(a.name, b.name) }
+	for _, m := range slices.SortedFunc(slices.Values(catalogue), byName) {
 		fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", m.name, types[m.name], strings.Join(m.labels, ", "), strings.ReplaceAll(m.help, "|", `\|`))
 	}
 	page := read(t, file)
@@ -29,7 +31,7 @@ func TestTheManualHasAllMetrics(t *testing.T) {
 		return
 	}
 	if os.Getenv("UPDATE_GOLDEN") == "" {
-		t.Fatalf("%s differs from the code: UPDATE_GOLDEN=1 writes it anew", file)
+		t.Fatalf("%s differs from the code: UPDATE_GOLDEN=1 rewrites it", file)
 	}
 	if err := os.WriteFile(file, []byte(before+head+table.String()+rest[len(old):]), 0o644); err != nil {
 		t.Fatal(err)

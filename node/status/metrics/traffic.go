@@ -13,8 +13,8 @@ type measures struct{ responses, first, total, in, out *metric }
 // describeMeasures describes them for one kind of thing. sent says what is counted.
 func describeMeasures(of, sent, none string, labels ...string) measures {
 	return measures{
-		responses: describe(of+"_responses_total", sent+", by method and class of the response's status; none: "+none+".", append(labels[:len(labels):len(labels)], "method", "status")...),
-		first:     describe(of+"_first_byte_seconds", "Time until the response began.", labels...),
+		responses: describe(of+"_responses_total", sent+", by method and status class; none: "+none+".", append(labels[:len(labels):len(labels)], "method", "status")...),
+		first:     describe(of+"_first_byte_seconds", "Time to the first byte of the response.", labels...),
 		total:     describe(of+"_duration_seconds", "Duration of a request including its response, or of a connection. Tunnels such as WebSocket are excluded.", labels...),
 		in:        describe(of+"_received_bytes_total", "Bytes that clients sent in request bodies and on connections, counted when the request or connection ends.", labels...),
 		out:       describe(of+"_sent_bytes_total", "Bytes of response bodies and bytes that servers sent on connections, counted when the request or connection ends.", labels...),
@@ -26,7 +26,7 @@ var (
 	routeMeasures    = describeMeasures("route", "HTTP requests that matched the route", "the client disconnected before the response", "listener", "route")
 	poolMeasures     = describeMeasures("pool", "HTTP requests sent to servers, including those that were retried on another server", "the connection failed, or no response came", "pool")
 
-	listenerEnded   = describe("listener_ended_total", "Requests, connections and flows that were refused, failed or were abandoned by the client, by the reason in the access log.", "listener", "reason")
+	listenerEnded   = describe("listener_ended_total", "Requests, connections and flows that were refused, failed or were abandoned by the client, by reason code.", "listener", "reason")
 	listenerShaken  = describe("listener_handshakes_total", "TLS handshakes that succeeded.", "listener")
 	listenerResumed = describe("listener_handshakes_resumed_total", "TLS handshakes that resumed an earlier session.", "listener")
 	poolInFlight    = describe("pool_in_flight", "Requests and connections in flight in the pool.", "pool")
@@ -88,7 +88,7 @@ func (c *page) durations(m *metric, d *meter.Durations, labels []string) {
 }
 
 var (
-	serverFirst = describe("server_first_byte_seconds", "Time until the server's response began. The pool has finer buckets.", "pool", "server")
+	serverFirst = describe("server_first_byte_seconds", "Time to the first byte of the server's response. The pool has finer buckets.", "pool", "server")
 	serverTotal = describe("server_duration_seconds", "Duration of a request including its response, or of a connection. The pool has finer buckets.", "pool", "server")
 	serverIn    = describe("server_received_bytes_total", "Bytes that clients sent in request bodies and on connections, counted when the request or connection ends.", "pool", "server")
 	serverOut   = describe("server_sent_bytes_total", "Bytes that the server sent in response bodies and on connections, counted when the request or connection ends.", "pool", "server")
@@ -124,10 +124,10 @@ func (c *page) coarse(m *metric, d *meter.Durations, labels []string) {
 }
 
 var (
-	raftLeads   = describe("raft_leads", "1 while this node is the leader.")
+	raftLeads   = describe("raft_leads", "1 while this node is the Raft leader.")
 	raftTerm    = describe("raft_term", "Current Raft term. It increases with each election.")
-	raftLast    = describe("raft_last_index", "Index of the last entry of the cluster's log that this node has.")
-	raftApplied = describe("raft_applied_index", "Index of the last entry of the cluster's log that has taken effect on this node.")
+	raftLast    = describe("raft_last_index", "Index of the last Raft log entry that this node has.")
+	raftApplied = describe("raft_applied_index", "Index of the last Raft log entry that this node has applied.")
 	raftSilence = describe("raft_leader_silence_seconds", "Time since the last message from the leader; 0 on the leader itself.")
 	memberAlive = describe("member_alive", "1 while this node receives heartbeats from that node. Dead nodes stay listed for an hour.", "node")
 	memberClock = describe("member_clock_offset_seconds", "How far that node's clock is ahead of this node's.", "node")
