@@ -31,7 +31,7 @@ func (r *reader) worksEveryDay() {
 		r.awaitNextHops(hop1, hop2, hop3)
 	}
 
-	lines, objects := r.leave("n2", r.command("pharos watch")), r.leave("n2", r.manual.command(r.t, "migration", "pharos watch -o json"))
+	lines, objects := r.leave("n2", r.command("pharos watch")), r.leave("n2", r.manual.command(r.t, "migration-keepalived", "pharos watch -o json"))
 	r.await("a change to be shown", func() error { // the first ones may come before the commands have connected
 		r.enter("n1", "pharos server drain app/app1", "DRAINING")
 		r.enter("n1", "pharos server ready app/app1", "READY")

@@ -16,7 +16,7 @@ import (
 )
 
 // The manual's plan for a move from HAProxy and keepalived is followed word for word, there and back,
-// while a client goes on asking. No request fails. Then the plan for nginx is followed.
+// while a client keeps sending requests. A few may be reset, but their retries succeed. Then the plan for nginx is followed.
 func TestTheManualsMove(t *testing.T) {
 	sandboxed(t, func() {
 		m := &move{newReader(&testbed{t: t, binary: build(t, false)}, openManual(t))}

@@ -2,6 +2,7 @@ package config_test
 
 import (
 	"os"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"strings"
@@ -11,15 +12,23 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/schema"
 )
 
-// The page for those who come from other load balancers names keys. Each of them must exist.
-func TestTheKeysOfTheMovingPageExist(t *testing.T) {
-	page, err := os.ReadFile("../../cmd/pharos/docs/migration.md")
+// The migration pages name keys. Each of them must exist.
+func TestTheKeysOfTheMigrationPagesExist(t *testing.T) {
+	files, err := filepath.Glob("../../cmd/pharos/docs/migration*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	named := regexp.MustCompile("`((?:vips|listeners|pools)(?:\\.[a-z_0-9]+)*)`").FindAllStringSubmatch(string(page), -1)
+	var pages []byte
+	for _, file := range files {
+		page, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages = append(pages, page...)
+	}
+	named := regexp.MustCompile("`((?:vips|listeners|pools)(?:\\.[a-z_0-9]+)*)[`:]").FindAllStringSubmatch(string(pages), -1)
 	if len(named) < 50 {
-		t.Fatalf("the page names %d keys only", len(named))
+		t.Fatalf("the pages name %d keys only", len(named))
 	}
 	for _, n := range named {
 		at := reflect.TypeFor[config.Config]()
