@@ -150,6 +150,7 @@ func TestEachRuleCanFail(t *testing.T) {
 		{"a link to no heading", "citations", "README.md", "[b](cmd/pharos/docs/a.md#way)\n", "links to cmd/pharos/docs/a.md#way"},
 		{"another folder at the top", "layout", "docs/x.md", "x", "docs: does not belong in the repository root"},
 		{"another file at the top", "layout", "TODO.md", "x", "TODO.md: does not belong in the repository root"},
+		{"a long changelog", "sizes", "CHANGELOG.md", strings.Repeat("- A commit.\n", 1001), "CHANGELOG.md: 12012 bytes exceed the limit of 12000"},
 		{"an empty changelog", "layout", "CHANGELOG.md", "", "CHANGELOG.md: is missing or empty"},
 		{"an empty README beside a program", "layout", "README.md", "", "README.md: is missing or empty"},
 		{"a replaced module", "modules", "go.mod", good()["go.mod"] + "\nreplace github.com/hashicorp/raft => ../raft\n", "go.mod: replaces github.com/hashicorp/raft"},

@@ -5,6 +5,8 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"os"
+	"path/filepath"
 )
 
 // These limits keep each file, package and type to one job. Generated code does not count.
@@ -14,12 +16,19 @@ const (
 	maxMethods = 60  // of a type, without tests
 )
 
-// Sizes checks the limits for files, packages and types.
+// maxChangelogBytes keeps the changelog a summary for users, and not a list of commits.
+const maxChangelogBytes = 12_000
+
+// Sizes checks the limits for files, packages, types and the changelog.
 func Sizes(root string) (Report, error) {
 	var r Report
 	sources, err := readSources(root)
 	if err != nil {
 		return r, err
+	}
+	// Layout reports a missing changelog.
+	if info, err := os.Stat(filepath.Join(root, "CHANGELOG.md")); err == nil && info.Size() > maxChangelogBytes {
+		r.errorf("CHANGELOG.md: %d bytes exceed the limit of %d: summarize, and move upgrade details to %s/upgrade-notes.md", info.Size(), maxChangelogBytes, manual)
 	}
 	files, methods := map[string]int{}, map[string]int{}
 	for _, s := range sources {
