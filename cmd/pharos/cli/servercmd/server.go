@@ -54,7 +54,10 @@ With --idle it also waits until nothing is in flight to them, and fails if that
 takes longer than --timeout; the servers stay drained.`),
 		newServerStateCommand(o, "maintenance", view.StateMaintenance, "Take servers out of service at once",
 			`Stop sending new traffic to servers, even from clients with session persistence, and
-stop their health checks. In-flight requests can finish.`),
+stop their health checks. In-flight requests can finish.
+
+With --idle it also waits until they have finished, and fails if that takes longer
+than --timeout; the servers stay in maintenance.`),
 		newServerStateCommand(o, "ready", view.StateReady, "Put servers back into service",
 			`Put servers back into service: they receive traffic once they are healthy.
 
@@ -129,8 +132,6 @@ func newServerStateCommand(o *cli.Options, verb, state, short, long string) *cob
 		cmd.Flags().Lookup("wait").Usage = "return when every live node finds the servers healthy, or fail after --timeout"
 	} else {
 		cli.AddForceFlag(cmd, &force)
-	}
-	if state == view.StateDraining {
 		cmd.Flags().BoolVar(&idle, "idle", false, "like --wait, but also wait until the servers have no request or connection left")
 	}
 	return cmd
