@@ -30,6 +30,7 @@ func (r *reader) appliesConfigurations() {
 	r.applies(yamlBlock.FindStringSubmatch(r.does("client", "pharos docs reference", "```yaml"))[1])
 	r.does("n1", "pharos get neighbors", "10.0.1.1")
 
+	r.page = "http"
 	r.applies(r.document("redirect_https"))
 	r.asks("--location http://www.example.com/", "https://www.example.com/", "HTTP/2 200", "max-age=31536000")
 	r.does("n1", r.manual.command(r.t, "operations", "pharos explain request https"), "app1")
@@ -40,7 +41,7 @@ func (r *reader) appliesConfigurations() {
 	r.asks("http://www.example.com/u/7", `"path":"/user/7"`)
 	r.asks("http://www.example.com/internal", " 403 ")
 
-	r.applies(r.document("servers_from"))
+	r.applies(r.manual.document(r.t, "pools", "servers_from"))
 	r.sees("n1", "pharos server list | grep found", "10.0.22.2:8080")
 
 	r.put("/srv/www/assets/site.css", strings.Repeat("p { color: teal }\n", 200))
@@ -58,7 +59,7 @@ func (r *reader) appliesConfigurations() {
 	r.asks("--data-binary @/srv/www/photo http://www.example.com/", " 413 ", "Access-Control-Allow-Origin: https://www.example.com")
 	r.asks("--data-binary @/srv/www/photo http://www.example.com/photos", " 200 ")
 
-	r.applies(r.document("client_limit"))
+	r.applies(r.manual.document(r.t, "access", "client_limit"))
 	r.asks("http://www.example.com/staff", " 401 ")
 	r.asks("'http://www.example.com/login?[1-9]'", " 200 ", " 429 ")
 }

@@ -58,9 +58,9 @@ func (r *reader) keepsServersInATable() {
 	r.mirrorsHealth()
 
 	// This document needs the database, too.
-	r.page = "configuration"
+	r.page = "tcp-udp"
 	r.applies(r.document("name: postgres"))
-	r.sees("client", "PGCONNECT_TIMEOUT=2 psql --host 198.51.100.2 --command 'SELECT current_database()' inventory", "inventory")
+	r.sees("client", "PGCONNECT_TIMEOUT=2 psql --host 198.51.100.1 --command 'SELECT current_database()' inventory", "inventory")
 }
 
 // insertsDrawTraffic adds a row and deletes it again, several times. It logs how long it took from each INSERT until the

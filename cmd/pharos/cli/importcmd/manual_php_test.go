@@ -16,7 +16,7 @@ func TestTheManualsExampleForPHPRunsTheRightScripts(t *testing.T) {
 	if s == nil {
 		return
 	}
-	page, err := os.ReadFile("../../docs/configuration.md")
+	page, err := os.ReadFile("../../docs/http.md")
 	if err != nil {
 		t.Fatal(err)
 	}
