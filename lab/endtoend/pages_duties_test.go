@@ -30,6 +30,8 @@ var duties = []duty{
 	{"TestTheManualsLabs", "drills", "bin/pharos "},
 	{"TestTheManualsLabs", "routers", "bin/pharos "},
 	{"TestTheManualsLabs", "upgrade", "bin/pharos "},
+	{"TestTheManualsRecipes", "recipes", ""},
+	{"TestTheManualsRecipes", "recipes", "listeners:"},
 	{"TestCampaign", "campaign", ""},
 	{"TestTheManualsMove", "migration", ""},
 	{"TestTheManualsMove", "migration", "pharos import"},
