@@ -225,7 +225,7 @@ func checkStatuses(c *Checker, p string, list []int) {
 			c.Add(at, "is %d, must be 200 to 599", status)
 		}
 		if seen[status] {
-			c.Add(at, "%d is in the list already", status)
+			c.Add(at, "%d is already in the list", status)
 		}
 		seen[status] = true
 	}

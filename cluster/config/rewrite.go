@@ -128,7 +128,7 @@ func (e HeaderEdit) check(c *Checker, path string) {
 	for i, name := range e.Remove {
 		key := strings.ToLower(name)
 		if used[key] != "" {
-			c.Add(diag.Element(path+".remove", i), "%s is in the list already: names are not case-sensitive", diag.Shorten(name))
+			c.Add(diag.Element(path+".remove", i), "%s is already in the list: names are not case-sensitive", diag.Shorten(name))
 		}
 		used[key] = "remove"
 	}

@@ -98,10 +98,10 @@ func TestPathsThatLeadNowhere(t *testing.T) {
 	}
 	for _, x := range []struct{ path, value, want string }{
 		{"", "1", "a path is needed"},
-		{"pool.app", "1", `no key "pool", did you mean pools?`},
+		{"pool.app", "1", `unknown key "pool"; did you mean pools?`},
 		{"pools.ap.balance", "random", `no "ap", did you mean app?`},
-		{"pools.app.weigth", "1", `no key "weigth"`},
-		{"pools.app.balance.x", "1", "is one value"},
+		{"pools.app.weigth", "1", `unknown key "weigth"`},
+		{"pools.app.balance.x", "1", "is a single value"},
 		{"pools.app.servers.v3", "10.0.0.3:80", "give all its required keys"},
 		{"pools.app.max_fails", "", "use unset"},
 		{"pools.app.max_fails", "{", "cannot be read"},

@@ -93,6 +93,7 @@ type location struct {
 // element, may be missing.
 func findIn(n *yamldoc.Node, path string, create bool) (location, error) {
 	at, rest := location{node: n, typ: reflect.TypeFor[config.Config]()}, path
+	place := "" // as hints name it
 	for rest != "" {
 		parent, t := at.node, at.typ
 		step, next, _ := strings.Cut(rest, ".")
@@ -100,8 +101,10 @@ func findIn(n *yamldoc.Node, path string, create bool) (location, error) {
 		case t.Kind() == reflect.Struct && !schema.IsScalar(t):
 			f := schema.Of(t).ByKey[step]
 			if f == nil {
-				return at, fmt.Errorf("%s: there is no key %q%s", path, step, hint(step, schema.KeysOf(t)))
+				advice := schema.Hints(reflect.TypeFor[config.Config]()).ForKey(place, step)
+				return at, fmt.Errorf("%s: unknown key %q; %s", path, step, strings.ReplaceAll(advice, "[]", ".NAME"))
 			}
+			place = strings.TrimPrefix(place+"."+f.Key, ".")
 			i := slices.IndexFunc(parent.Pairs, func(p yamldoc.Pair) bool { return p.Key == f.Key })
 			if i < 0 {
 				if !create {
@@ -116,10 +119,11 @@ func findIn(n *yamldoc.Node, path string, create bool) (location, error) {
 			}
 		case t.Kind() == reflect.Slice && schema.HasNames(t.Elem()):
 			names := parent.Names()
+			place += "[]"
 			i, after := NamedBy(rest, names)
 			if i < 0 {
 				if !create || after != "" {
-					return at, fmt.Errorf("%s: there is no %q%s", path, step, hint(step, names))
+					return at, fmt.Errorf("%s: there is no %q%s", path, step, nameHint(step, names))
 				}
 				return at.newElement(rest), nil
 			}
@@ -142,9 +146,9 @@ func findIn(n *yamldoc.Node, path string, create bool) (location, error) {
 			}}
 			step, next = strings.TrimSuffix(rest, "."), ""
 		case t.Kind() == reflect.Map:
-			return at, fmt.Errorf("%s: %q is one value without a name: set it to a mapping first, such as '{old: A, new: B}'", path, strings.TrimSuffix(path, "."+rest))
+			return at, fmt.Errorf("%s: %q is a single value without a name: set it to a mapping first, such as '{old: A, new: B}'", path, strings.TrimSuffix(path, "."+rest))
 		default:
-			return at, fmt.Errorf("%s: %q is one value, and has no %s", path, strings.TrimSuffix(strings.TrimSuffix(path, rest), "."), step)
+			return at, fmt.Errorf("%s: %q is a single value, so it has no key %s", path, strings.TrimSuffix(strings.TrimSuffix(path, rest), "."), step)
 		}
 		at.dotted, rest = rest == step+".", next
 	}
@@ -167,14 +171,15 @@ func NamedBy(path string, names []string) (index int, rest string) {
 	return index, rest
 }
 
-func hint(wrong string, known []string) string {
+// nameHint follows the error for a name that no element of a list has.
+func nameHint(wrong string, known []string) string {
 	if near := diag.Nearest(wrong, known); near != "" {
 		return fmt.Sprintf(", did you mean %s?", near)
 	}
 	if len(known) == 0 {
 		return ""
 	}
-	return ": there is " + shortList(known)
+	return ": the names are " + shortList(known)
 }
 
 // shortList joins words, but not hundreds.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/config/diag"
 	"github.com/pharos-lb/pharos/cluster/config/formats"
+	"github.com/pharos-lb/pharos/cluster/config/hint"
 	"github.com/pharos-lb/pharos/cluster/config/yamldoc"
 )
 
@@ -172,7 +173,7 @@ func (c *Checker) list(path string, v reflect.Value, f *Field) {
 		case !IsScalar(e.Type()) || f.Typ == reflect.TypeFor[[]netip.Addr](), len(c.Errors) > before:
 		default:
 			if _, twice := seen[e.Interface()]; twice {
-				c.Add(at, "%s is in the list already", diag.Shorten(fmt.Sprint(e)))
+				c.Add(at, "%s is already in the list", diag.Shorten(fmt.Sprint(e)))
 			}
 			seen[e.Interface()] = i
 		}
@@ -216,7 +217,8 @@ func (c *Checker) text(path, s string, f *Field) {
 	case f.Max > 0 && f.Typ.Kind() == reflect.String && len(s) > f.Max:
 		c.Add(path, "has %d bytes, at most %d are allowed", len(s), f.Max)
 	case len(f.Words) > 0 && !slices.Contains(f.Words, s):
-		c.Add(path, "is %s, must be %s", diag.Quote(s), diag.AnyOf(f.Words))
+		advice := strings.TrimSuffix("; "+hint.ForValue(f.Key, s, f.Words), "; ")
+		c.Add(path, "is %s, must be %s%s", diag.Quote(s), diag.AnyOf(f.Words), advice)
 	case f.Ref != "":
 		c.reference(path, s, f.Ref)
 	case f.Format == "regexp":
@@ -269,7 +271,7 @@ func (c *Checker) prefix(path string, p netip.Prefix) {
 	case !p.IsValid():
 		c.Add(path, "must be a network such as 10.0.0.0/8 or 2001:db8::/32")
 	case p != p.Masked():
-		c.Add(path, "is %s, which has bits set beyond its length: write %s", p, p.Masked())
+		c.Add(path, "is %s, which has host bits set: write %s", p, p.Masked())
 	case p.Addr().Is4In6():
 		c.Add(path, "is %s, an IPv4-mapped IPv6 network: write it as IPv4", p)
 	}
@@ -362,6 +364,7 @@ func Check(record any) diag.FieldErrors {
 func Accepts(typ reflect.Type, tags reflect.StructTag, n yamldoc.Node) bool {
 	f := fieldOf(0, reflect.StructField{Name: "Value", Type: typ, Tag: tags})
 	r, v := newDecoder(n), reflect.New(typ).Elem()
+	r.root = typ
 	r.value("", n, v, &f)
 	var c Checker
 	c.Value("", v, &f)

@@ -18,6 +18,7 @@ import (
 type Decoder struct {
 	Options
 	Errors  diag.FieldErrors
+	root    reflect.Type // of the top level
 	records map[string]writtenRecord
 	chosen  map[string]yamldoc.Node // the root, and the values of keys that no record knows
 	null    map[string]bool         // keys that are present without a value
@@ -43,7 +44,7 @@ type Options struct {
 // Decode reads a document into the struct that record points to. The result has the errors, and knows what was written.
 func Decode(root yamldoc.Node, record any, o Options) *Decoder {
 	r := newDecoder(root)
-	r.Options = o
+	r.Options, r.root = o, reflect.TypeOf(record).Elem()
 	r.readRecord("", root, reflect.ValueOf(record).Elem())
 	return r
 }
@@ -74,12 +75,17 @@ func (r *Decoder) readRecord(path string, n yamldoc.Node, to reflect.Value) {
 			f.set(to.Field(f.Index))
 		}
 	}
+	if n.Kind != yamldoc.Mapping {
+		r.wrong(path, n, "is %s, must be %s", n.Kind, recordShape(to.Type()))
+		n = yamldoc.Node{Kind: yamldoc.Mapping}
+	}
+	record := path
 	aliased, written := map[string]yamldoc.Position{}, writtenRecord{schema: schema, pairs: n.Pairs}
 	r.pairs(path, n, func(key string, at yamldoc.Position, path string, value yamldoc.Node) {
 		f := schema.ByKey[key]
 		if f == nil {
 			r.chosen[path] = value
-			r.unknown(path, at, key, KeysOf(to.Type()))
+			r.unknown(record, key, at)
 			return
 		}
 		written.fields |= 1 << f.Index
@@ -110,29 +116,17 @@ func (r *Decoder) readRecord(path string, n yamldoc.Node, to reflect.Value) {
 	}
 }
 
-func (r *Decoder) unknown(path string, at yamldoc.Position, key string, names []string) {
-	if near := diag.Nearest(key, names); near != "" {
-		r.errorf(path, at, "unknown key; did you mean %s?", near)
-		return
-	}
-	if len(names) == 0 {
-		r.errorf(path, at, "unknown key; no keys are allowed here: write {}")
-		return
-	}
-	r.errorf(path, at, "unknown key; the valid keys are %s", strings.Join(names, ", "))
-}
-
 // pairs calls read for each key of a mapping.
 func (r *Decoder) pairs(path string, n yamldoc.Node, read func(key string, at yamldoc.Position, path string, value yamldoc.Node)) {
 	if n.Kind != yamldoc.Mapping {
-		r.wrong(path, n, "is %s, must be a mapping", n.Kind)
+		r.wrong(path, n, "is %s, must be a mapping such as {NAME: VALUE}", n.Kind)
 		return
 	}
 	seen := make(map[string]yamldoc.Position, len(n.Pairs))
 	for _, p := range n.Pairs {
 		child := diag.Join(path, p.Key)
 		if first, ok := seen[p.Key]; ok {
-			r.errorf(child, p.At, "duplicate key; it is set in line %d already", first.Line)
+			r.errorf(child, p.At, "duplicate key; it is already set in line %d", first.Line)
 			continue
 		}
 		seen[p.Key] = p.At
@@ -183,7 +177,7 @@ func (f *Field) instead(t reflect.Type) string {
 	case f.null != "":
 		return f.null
 	case slices.ContainsFunc(Of(t).Fields, required):
-		return "give it its fields, or remove it"
+		return "add its required keys, or remove it"
 	default:
 		return "write {} for all defaults, or remove it"
 	}
@@ -191,7 +185,7 @@ func (f *Field) instead(t reflect.Type) string {
 
 func (r *Decoder) list(path string, n yamldoc.Node, to reflect.Value, f *Field) {
 	if n.Kind != yamldoc.List {
-		r.wrong(path, n, "is %s, must be a list", n.Kind)
+		r.wrong(path, n, "is %s, must be %s", n.Kind, listShape(n, to.Type().Elem()))
 		return
 	}
 	if len(n.Items) == 0 {

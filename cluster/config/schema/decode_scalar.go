@@ -238,7 +238,7 @@ func (r *Decoder) prefix(path string, n yamldoc.Node, to *netip.Prefix) {
 	p, err := netip.ParsePrefix(s)
 	if err != nil {
 		if a, err := netip.ParseAddr(s); err == nil && a.Zone() == "" {
-			r.wrong(path, n, "is %s: the prefix length is missing: write %s/%d for this address alone", diag.Quote(s), a, a.BitLen())
+			r.wrong(path, n, "is %s: the prefix length is missing: write %s/%d for this single address", diag.Quote(s), a, a.BitLen())
 		} else {
 			r.wrong(path, n, "is %s, must be a network such as 10.0.0.0/8 or 2001:db8::/32", diag.Quote(s))
 		}
@@ -267,7 +267,7 @@ func (r *Decoder) bytes(path string, n yamldoc.Node, to reflect.Value) {
 // them, since their positions are known only here.
 func (r *Decoder) statuses(path string, n yamldoc.Node, to *[]int) {
 	if n.Kind != yamldoc.List {
-		r.wrong(path, n, "is %s, must be a list", n.Kind)
+		r.wrong(path, n, "is %s, must be %s", n.Kind, listShape(n, reflect.TypeFor[int]()))
 		return
 	}
 	seen := map[int]bool{}
@@ -281,7 +281,7 @@ func (r *Decoder) statuses(path string, n yamldoc.Node, to *[]int) {
 		for s := from; s <= until; s++ {
 			if seen[s] {
 				r.broken[path] = true
-				r.errorf(child, item.At, "%d is in the list already", s)
+				r.errorf(child, item.At, "%d is already in the list", s)
 				break
 			}
 			seen[s] = true
