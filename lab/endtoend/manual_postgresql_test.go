@@ -49,8 +49,7 @@ func (r *reader) keepsServersInATable() {
 
 	// The documents that follow have no neighbors, so the router gets a route by hand.
 	r.does("tor1", "ip route add 198.51.100.0/24 via "+hop1)
-	r.applies(strings.Replace(r.document("mode: source"), "  - name: payments\n", "  - name: payments\n    health_check: {http: /healthz}\n", 1) +
-		"vips: [{name: web, addresses: [198.51.100.1]}]\nlisteners: [{name: web, vip: web, port: 80, protocol: http, pool: payments}]\n")
+	r.applies(strings.Replace(r.document("mode: source"), "  - name: payments\n", "  - name: payments\n    health_check: {http: /healthz}\n", 1))
 	r.insertsDrawTraffic("with the trigger")
 	r.sql("DROP TRIGGER pharos_notify ON upstream_servers")
 	r.insertsDrawTraffic("without it")

@@ -88,7 +88,11 @@ const aptSettings = `Dir::Etc::SourceList "/dev/null"; Dir::Etc::SourceParts "/d
 // enter runs a command of a page of the manual in the folder of the packages, and returns what was said.
 func (m *machine) enter(page, words string) string {
 	m.t.Helper()
-	line := strings.ReplaceAll(m.manual.command(m.t, page, words), "amd64", runtime.GOARCH)
+	version := firstVersion
+	if page == "upgrade" {
+		version = nextVersion
+	}
+	line := strings.NewReplacer("amd64", runtime.GOARCH, "VERSION", version).Replace(m.manual.command(m.t, page, words))
 	// Without auto-update, man-db does not read all man pages of the machine after each package.
 	const script = `rm -f /var/lib/man-db/auto-update; cd /srv/packages; printf '%s\n' "$1" >apt.conf; export APT_CONFIG=$PWD/apt.conf; `
 	r := m.run(m.inside("sh", "-ec", script+line, "sh", aptSettings)...)
