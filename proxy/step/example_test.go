@@ -11,16 +11,16 @@ import (
 	"github.com/pharos-lb/pharos/proxy/wire/http1"
 )
 
-// RequestID gives each request a name, which the server and the client get.
+// RequestID gives each request an ID, which the server and the client both get.
 type RequestID struct{}
 
 // Request implements [step.Step].
 func (RequestID) Request(r step.Request) step.Result {
-	if _, named := r.Header("x-request-id"); named {
-		return step.Result{} // another proxy has done it
+	if _, ok := r.Header("x-request-id"); ok {
+		return step.Result{} // another proxy has set it
 	}
-	name := &step.Edits{Set: []http1.Field{step.Field("X-Request-ID", rand.Text())}}
-	return step.Result{RequestEdits: name, ResponseEdits: name}
+	id := &step.Edits{Set: []http1.Field{step.Field("X-Request-ID", rand.Text())}}
+	return step.Result{RequestEdits: id, ResponseEdits: id}
 }
 
 // request has only what the step asks for.
