@@ -11,7 +11,7 @@ import (
 // envBeside tells the test binary that it runs one test for another process.
 const envBeside = "PHAROS_BGP_TEST_BESIDE"
 
-// ranBesideOthers runs a test that mostly waits in a process of its own, while the following tests go on. It returns false
+// ranBesideOthers runs a test that mostly waits in a process of its own, while the following tests continue. It returns false
 // in that process, which must then do the test.
 //
 // Such tests cannot run side by side in one process, since all GoBGP servers of a process share variables, and all routers

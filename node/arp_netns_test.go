@@ -314,7 +314,7 @@ func (o *office) holder(not ...string) (name string) {
 	return name
 }
 
-// awaitAnycast waits until each node announces the VIP in mode bgp. Its gate waits for steering, which may
+// awaitAnycast waits until each node announces the VIP in BGP mode. Its gate waits for steering, which may
 // start later than another node takes the VIP in ARP mode.
 func (o *office) awaitAnycast() {
 	o.t.Helper()

@@ -48,7 +48,7 @@ func TestNoFieldIsIgnored(t *testing.T) {
 		history config.History
 		// The leader's work with the database has its own tests.
 		registry string
-		// The same goes for orders: package acme talks to a real authority in its tests.
+		// The same goes for orders: package acme talks to a real CA in its tests.
 		orders []config.ACME
 		traces otlp.Config
 		plain  diag.FieldErrors

@@ -23,7 +23,7 @@ func (n *Node) describeToMembers(ctx context.Context) error {
 	for {
 		view := n.reconciler.View()
 		_, news := n.members.Watch()
-		// Gates depend on which other nodes are well. This node's own data is news, too, but needs no step.
+		// Gates depend on which other nodes are healthy. This node's own data is news, too, but needs no step.
 		if now := others(); !reflect.DeepEqual(now, known) {
 			known = now
 			n.reconciler.Wake()

@@ -39,7 +39,7 @@ const (
 	// this one. VIPs whose gates do not open are withdrawn, and status shows their reasons.
 	gateLimit = 5 * time.Second
 	// stateLimit is the longest wait for the cluster's state. With it, whoever asked for the
-	// upgrade can send this node further requests at once. Without a majority the state does
+	// upgrade can send this node further requests at once. Without a quorum the state does
 	// not come, and the node can serve traffic without it.
 	stateLimit = 5 * time.Second
 )

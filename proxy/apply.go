@@ -21,7 +21,7 @@ import (
 //   - The sockets of addresses that are in both configurations stay open, even if
 //     the listener changes its name or protocol. If it changes its protocol,
 //     begins to require certificates of its clients, or loses one of their
-//     authorities, its connections end as those of a removed listener do.
+//     CAs, its connections end as those of a removed listener do.
 //   - Servers that are in both configurations (same pool, name and address) keep
 //     their health and counters.
 //   - For each removed address, Apply accepts the connections that wait in the

@@ -82,7 +82,7 @@ type siege struct {
 // victim is the server behind the proxy.
 type victim struct {
 	arrived chan string   // the paths of requests that wait
-	release chan struct{} // lets these requests go on
+	release chan struct{} // lets these requests continue
 	broken  chan error    // the errors of bodies that were cut short
 	writing atomic.Int64  // large responses that are under way
 	posts   atomic.Int64  // POST requests whose head has come

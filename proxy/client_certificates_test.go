@@ -151,7 +151,7 @@ func TestARevokedClientCannotResumeItsSession(t *testing.T) {
 	}
 }
 
-// Nor can it go on with a connection from before.
+// Nor can it continue with a connection from before.
 func TestARevokedClientIsRefusedOnItsOldConnection(t *testing.T) {
 	ca := newIssuer(t)
 	alice := ca.person("alice")

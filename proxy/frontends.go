@@ -30,7 +30,7 @@ type draft struct {
 	lenient  *tls.Lenient     // nil: crypto/tls verifies the clients
 	sources  *sources.Filter  // set by drafts; nil: all clients are served
 	revoked  *revoked.Lists   // set by drafts; nil: no certificate of a client is revoked
-	answers  *step.Challenges // set by drafts; nil: no authority is answered
+	answers  *step.Challenges // set by drafts; nil: no CA is answered
 	denied   *sources.Denied  // set by drafts; nil: all clients are known by their connections
 }
 

@@ -69,7 +69,7 @@ func TestAnIgnoredErrorGivesAClientNoRights(t *testing.T) {
 	}
 }
 
-// The authority is younger than the certificate's end, as after a renewal with the same key.
+// The CA is younger than the certificate's end, as after a renewal with the same key.
 func TestAnExpiredCertificateCanStillBeRevoked(t *testing.T) {
 	ca := newIssuer(t)
 	ca.ago = 48 * time.Hour

@@ -57,7 +57,7 @@ func TestNewFilesReachClients(t *testing.T) {
 	}
 }
 
-// An authority that checks a domain is answered before limits, redirects and routes, and before there is a
+// A CA that checks a domain is answered before limits, redirects and routes, and before there is a
 // certificate.
 func TestAuthoritiesAreAnswered(t *testing.T) {
 	config := oneListener(HTTP, backend.Server{Name: "a", Address: webServer(t, named("a")), Weight: 1})
@@ -79,7 +79,7 @@ func TestAuthoritiesAreAnswered(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		protocol string
-		critical int // extensions that only an authority knows (RFC 8737 3)
+		critical int // extensions that only a CA knows (RFC 8737 3)
 	}{{"acme-tls/1", 1}, {"http/1.1", 0}} {
 		conn, err := cryptotls.Dial("tcp", listening(p), &cryptotls.Config{ServerName: "web.example", NextProtos: []string{tt.protocol}, InsecureSkipVerify: true})
 		if err != nil {
@@ -88,7 +88,7 @@ func TestAuthoritiesAreAnswered(t *testing.T) {
 		state := conn.ConnectionState()
 		_ = conn.SetDeadline(time.Now().Add(patience))
 		_, _ = io.WriteString(conn, "GET / HTTP/1.1\r\nHost: web.example\r\nConnection: close\r\n\r\n")
-		// An authority need not show a certificate that clients need, so it must not be served as one.
+		// A CA need not show a certificate that clients need, so it must not be served as one.
 		if answer, _ := io.ReadAll(conn); len(answer) > 0 != (tt.critical == 0) {
 			t.Errorf("%s: a request gets %.40q", tt.protocol, answer)
 		}

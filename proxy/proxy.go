@@ -31,7 +31,7 @@ type Options struct {
 
 	Node string // the node's name, for texts with variables
 
-	Loops int // number of event loops for TCP and HTTP; default: one for each processor
+	Loops int // number of event loops for TCP and HTTP; default: one for each CPU
 
 	// Engine is the I/O engine for TCP and HTTP; default choice.Auto.
 	Engine choice.Kind

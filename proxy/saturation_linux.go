@@ -19,7 +19,7 @@ type usage struct {
 
 	// Only Beat uses these.
 	cpu, at   time.Duration // This is the last reading, and its time.
-	waited    time.Duration // This is how long the thread had waited for a processor until then. It is 0 if this was not read.
+	waited    time.Duration // This is how long the thread had waited for a CPU until then. It is 0 if this was not read.
 	busyUntil time.Duration
 }
 
@@ -40,7 +40,7 @@ func (u *usage) measure(now time.Duration) (busy bool) {
 	})
 }
 
-// note takes a reading, and reports whether the loop has wanted a processor for half of the time since the last one.
+// note takes a reading, and reports whether the loop has wanted a CPU for half of the time since the last one.
 // The CPU time alone stays below that if the loop shares its core, as it does with compression.
 func (u *usage) note(now, cpu time.Duration, readWaited func() time.Duration) (busy bool) {
 	span, wanted, before := now-u.at, cpu-u.cpu, u.waited

@@ -257,7 +257,7 @@ func TestUDPBesideTCPThroughChanges(t *testing.T) {
 		t.Errorf("a new flow answers %q", got)
 	}
 
-	// When the listener is removed, its flows go on and no new ones are
+	// When the listener is removed, its flows continue and no new ones are
 	// accepted. Then the listener comes back.
 	if err := p.Apply(t.Context(), Config{}); err != nil {
 		t.Fatal(err)

@@ -224,7 +224,7 @@ func outcomeOf(t *testing.T, e *example, id, address string) string {
 		return otherwise
 	}
 	defer func() { _ = c.Close() }()
-	// On two processors, all examples wait while the rules read a long one. The wait must outlast MaxTime, since
+	// On two CPUs, all examples wait while the rules read a long one. The wait must outlast MaxTime, since
 	// an example without an answer counts as refused.
 	_ = c.SetDeadline(time.Now().Add(time.Minute + patience))
 	if _, err := io.WriteString(c, e.raw(id)); err != nil {

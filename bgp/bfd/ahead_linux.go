@@ -140,7 +140,7 @@ func monotonic() (now time.Time, clock int64) {
 // of its high priority.
 const mostRounds = 1000
 
-// takeBack takes back the packets of a session that the kernel has not sent yet.
+// takeBack cancels the packets of a session that the kernel has not sent yet.
 func (l *loop) takeBack(s *session, now time.Time) {
 	for round := 0; s.ahead.count > 0 && l.ring != nil; round++ {
 		if round == mostRounds {

@@ -125,7 +125,7 @@ func TestTheThreadWakesForSentPacketsOnlyIfTheNeighborSendsTooFew(t *testing.T) 
 		if wakes := l.fds[1].Fd >= 0; wakes != c.wakes {
 			t.Errorf("%+v: the thread waits for sent packets: %v", c, wakes)
 		}
-		// The neighbor has sent nothing more, and the session must not fall silent.
+		// The neighbor has sent nothing more, and the session must keep sending.
 		for given := l.serial; l.serial == given; l.turn() {
 			if s.machine.state != Up {
 				t.Fatalf("%+v: the kernel got no more packets before the session ended", c)

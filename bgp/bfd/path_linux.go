@@ -119,7 +119,7 @@ func (l *loop) prepare(s *session) {
 	}
 }
 
-// shut closes a session's socket. It first takes back the packets that the kernel
+// shut closes a session's socket. It first cancels the packets that the kernel
 // has not sent yet.
 func (l *loop) shut(s *session) {
 	l.takeBack(s, time.Now())

@@ -11,22 +11,22 @@ import (
 )
 
 // ACMECertificate is the cluster's state for a certificate with config.ACME. The leader changes it while it
-// talks to the authority. Since each step is here, another node can go on where a leader has stopped.
+// talks to the CA. Since each step is here, another node can continue where a leader has stopped.
 type ACMECertificate struct {
 	Version uint64 `json:"version"` // counts the changes
 	// Chain and Key are the present certificate; empty: there is none yet. Key is encrypted.
 	Chain string `json:"chain,omitempty"`
 	Key   string `json:"key,omitempty"`
-	// Directory is the authority that has issued it.
+	// Directory is the CA that has issued it.
 	Directory string     `json:"directory,omitempty"`
-	Renewal   *Renewal   `json:"renewal,omitempty"` // It is nil if the authority has suggested no time.
+	Renewal   *Renewal   `json:"renewal,omitempty"` // It is nil if the CA has suggested no time.
 	Order     *ACMEOrder `json:"order,omitempty"`   // This order is in progress. It is nil if none is.
 	Failure   *Failure   `json:"failure,omitempty"` // It says why the last order failed. It is nil if it did not.
 	// Asked is when an operator has last asked for a new certificate.
 	Asked time.Time `json:"asked,omitzero"`
 }
 
-// Renewal is when the authority wants the certificate to be renewed (RFC 9773).
+// Renewal is when the CA wants the certificate to be renewed (RFC 9773).
 type Renewal struct {
 	Start       time.Time `json:"start"` // The suggested renewal window begins at this time.
 	End         time.Time `json:"end"`
@@ -34,7 +34,7 @@ type Renewal struct {
 	Explanation string    `json:"explanation,omitempty"` // This is the URL of a page that says why. It may be empty.
 }
 
-// ACMEOrder is an order with an authority.
+// ACMEOrder is an order with a CA.
 type ACMEOrder struct {
 	URL       string    `json:"url"`
 	Directory string    `json:"directory"`
@@ -45,7 +45,7 @@ type ACMEOrder struct {
 	Challenges []ACMEChallenge `json:"challenges,omitempty"`
 }
 
-// ACMEChallenge is a challenge of an authority, with its answer.
+// ACMEChallenge is a challenge of a CA, with its answer.
 type ACMEChallenge struct {
 	Type   string `json:"type"` // http-01 or tls-alpn-01
 	Domain string `json:"domain"`

@@ -49,7 +49,7 @@ type Desired struct {
 	Servers map[string]Server `json:"servers,omitempty"`
 	// Keys has the keys that all nodes share, encrypted.
 	Keys map[KeyKind]KeySet `json:"keys,omitempty"`
-	// ACME has the certificates from ACME authorities, by name. One whose name the Snapshot does
+	// ACME has the certificates from ACME CAs, by name. One whose name the Snapshot does
 	// not have any more stays until it expires, so that a rollback need not order it again.
 	ACME map[string]ACMECertificate `json:"acme,omitempty"`
 	// Trial is a configuration that some or all nodes run in place of the Snapshot; nil: none.

@@ -15,7 +15,7 @@ type KeyKind string
 const (
 	TicketKeys KeyKind = "ticket" // These keys protect TLS session tickets.
 	CookieKeys KeyKind = "cookie" // These keys protect persistence cookies.
-	ACMEKeys   KeyKind = "acme"   // These are the account keys for ACME authorities.
+	ACMEKeys   KeyKind = "acme"   // These are the account keys for ACME CAs.
 )
 
 // KeySet is the keys of one kind, the oldest first.

@@ -140,10 +140,10 @@ func (s State) renewed(c Command) (Command, error) {
 	return c, err
 }
 
-// renumbered returns a copy of the state in which the shared keys and the certificates from ACME authorities have
+// renumbered returns a copy of the state in which the shared keys and the certificates from ACME CAs have
 // new versions. It is for the end of a rotation. An order takes minutes, so it may have read its secrets before the
 // rotation, and nobody can open that form any more. What it writes now is refused as a change of an older version,
-// and the leader goes on with the order from the present state.
+// and the leader continues with the order from the present state.
 func (s State) renumbered() State {
 	if len(s.Keys)+len(s.ACME) == 0 {
 		return s

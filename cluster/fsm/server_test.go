@@ -75,7 +75,7 @@ func TestAServerKeepsItsIDAsLongAsTheConfigurationHasIt(t *testing.T) {
 	}
 }
 
-// One state stands for all servers that a pool finds by itself, so that operators can drain them.
+// One state stands for all servers that a pool discovers, so that operators can drain them.
 func TestServersThatAPoolFindsHaveAState(t *testing.T) {
 	s := must(t, New(), configure(noon, "one", "p/a"))
 	finds := configure(noon, "two", "p/a")

@@ -119,7 +119,7 @@ func fixture8(t testing.TB, s State) State {
 	return s
 }
 
-// The history of format 7 has only whole objects. It goes on with fine patches, and needs no conversion.
+// The history of format 7 has only whole objects. It continues with fine patches, and needs no conversion.
 func TestAHistoryOfFormat7GoesOnInFormat8(t *testing.T) {
 	data, err := os.ReadFile("testdata/snapshot-7")
 	old, errOld := DecodeSnapshot(bytes.NewReader(data))

@@ -13,7 +13,7 @@ import (
 )
 
 // Trial is a configuration that some nodes, or all of them, run for a limited time. The Snapshot of
-// the state stays that of the cluster, so a node goes back to it by itself when the time is over, even
+// the state stays that of the cluster, so a node rolls back to it automatically when the time is over, even
 // without a leader. If the trial is kept, its configuration becomes the next version.
 type Trial struct {
 	ID      string `json:"id"`
@@ -48,7 +48,7 @@ type TrialEnd struct {
 // The limits of BeginTrial.
 const (
 	MaxTrial = 24 * time.Hour
-	// TrialGrace is how much later than it should be judged a canary goes back by itself. In this time,
+	// TrialGrace is how much later than it should be judged a canary rolls back automatically. In this time,
 	// a new leader can be elected.
 	TrialGrace = 15 * time.Second
 )
@@ -166,7 +166,7 @@ func (s State) endTrial(c EndTrial, ordered bool, by string, at time.Time) (Stat
 	return s, err
 }
 
-// expireTrial takes back a trial whose time is over. The nodes have done so by themselves.
+// expireTrial rolls back an expired trial. The nodes have already done so.
 func (s State) expireTrial(at time.Time) State {
 	if s.Trial == nil || s.TrialAt(at) != nil {
 		return s

@@ -47,18 +47,18 @@ type Want struct {
 type State struct {
 	Held  bool
 	Epoch uint64 // if held
-	// Until is when the lease ends, unless a majority grants it again. Code that relies on the
+	// Until is when the lease ends, unless a quorum grants it again. Code that relies on the
 	// lease must compare Until with the clock each time.
 	Until time.Duration
 	// Holder is the node that has this node's vote or, if there is none, the node that the last
 	// refusal named. It may be out of date.
 	Holder string
 	// Tentative says that another node in Holder may only be trying to get the resource. It is always false with
-	// up to three members, since that node's own vote and one more are a majority then.
+	// up to three members, since that node's own vote and one more are a quorum then.
 	Tentative bool
 	// Answered is when a majority of the members last answered an ask, with a vote or a
 	// refusal. Two other times count as well, if they are later: when this node's vote was last
-	// with another node that may have a majority, since this node does not ask meanwhile, and
+	// with another node that may have a quorum, since this node does not ask meanwhile, and
 	// when this node began to want the resource.
 	Answered time.Duration
 }
@@ -138,7 +138,7 @@ func (m *Machine) State(resource string, now time.Duration) State {
 	return s
 }
 
-// until returns when the claim loses its majority, if it has one.
+// until returns when the claim loses its quorum, if it has one.
 func (m *Machine) until(c *claim) (time.Duration, bool) {
 	if c.claim.Epoch == 0 || len(m.members) == 0 || len(c.granted) < m.quorum() {
 		return 0, false
@@ -158,7 +158,7 @@ func (m *Machine) step(resource string, c *claim, now time.Duration) {
 	}
 	until, majority := m.until(c)
 	if c.claim.Epoch > 0 && majority && now >= until || c.claim.Epoch > 0 && c.held && !majority {
-		m.giveUp(resource, c, now) // the majority is lost, and a claim never gets it back
+		m.giveUp(resource, c, now) // the quorum is lost, and a claim never gets it back
 		c.tryAt = now + m.chance(c.want.Renew)
 	}
 	switch {
@@ -248,7 +248,7 @@ func (m *Machine) answered(from string, msg Message, now time.Duration) {
 		c.tryAt = now
 		return
 	}
-	// The claim cannot get a majority any more. Give back its votes, so that another node can
+	// The claim cannot get a quorum any more. Give back its votes, so that another node can
 	// try.
 	if !c.held && len(m.members)-len(c.refused) < m.quorum() {
 		m.giveUp(msg.Resource, c, now)

@@ -118,13 +118,13 @@ func (m *Machine) SetMembers(names []string, now time.Duration) {
 	}
 }
 
-// quorum returns how many votes are a majority.
+// quorum returns how many votes are a quorum.
 func (m *Machine) quorum() int { return len(m.members)/2 + 1 }
 
 // ReachesMajority reports whether this node has sessions to enough members to get a lease.
 func (m *Machine) ReachesMajority() bool { return m.reachesMajorityWith(m.self) }
 
-// reachesMajorityWith reports whether this node, its reached peers and one more member are a majority.
+// reachesMajorityWith reports whether this node, its reached peers and one more member are a quorum.
 func (m *Machine) reachesMajorityWith(other string) bool {
 	n := 0
 	for _, member := range m.members {

@@ -62,7 +62,7 @@ type Message struct {
 	Holder  string  `json:"holder,omitempty"`
 	Seen    uint64  `json:"seen,omitempty"`
 	Rank    uint32  `json:"rank,omitempty"` // only in Ask and Bid; the highest is preferred
-	// Held says in an Ask that the claim has had a majority, and asks for more votes.
+	// Held says in an Ask that the claim has had a quorum, and asks for more votes.
 	Held bool `json:"held,omitempty"`
 	// Keep says in a Release that the claimant's next process will soon ask for the vote.
 	Keep bool `json:"keep,omitempty"`

@@ -309,7 +309,7 @@ func TestNeverTwoHoldersAndAHealthyMajorityHasOne(t *testing.T) {
 				epoch = epochs[0]
 			}
 		}
-		// After the network is repaired, a majority must be able to elect a holder.
+		// After the network is repaired, a quorum must be able to elect a holder.
 		clear(w.cut)
 		w.worst, w.lossy = 5*time.Millisecond, 0
 		for i, name := range w.names {

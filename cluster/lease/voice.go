@@ -19,8 +19,8 @@ type voice struct {
 	kept bool
 	// ended has, by node, the highest epoch of the claims that the node has given up.
 	ended map[string]uint64
-	other time.Duration // when the last vote for another node that may have a majority ended or will end; 0 if there was none
-	held  bool          // The claim had a majority at its newest ask.
+	other time.Duration // when the last vote for another node that may have a quorum ended or will end; 0 if there was none
+	held  bool          // The claim had a quorum at its newest ask.
 }
 
 func (v *voice) given(now time.Duration) bool { return now < v.until }
@@ -49,7 +49,7 @@ func (m *Machine) asked(session Session, ask Message, now time.Duration) Message
 	case v.claim != ask.Claim && ask.Claim.Epoch <= v.seen && !ask.Held:
 		// Each new holder needs a higher epoch than the one before. But a claim that is already
 		// held may get more votes, even if a failed attempt had a higher epoch. Otherwise, the
-		// holder might have to rely on a bare majority.
+		// holder might have to rely on a bare quorum.
 		answer.Refusal = RefusedEpoch
 	case !m.mayGrant(ask.Term, now):
 		answer.Refusal = RefusedQuiet
@@ -61,7 +61,7 @@ func (m *Machine) asked(session Session, ask Message, now time.Duration) Message
 			v.until = now + ask.Term
 		}
 		v.held = ask.Held
-		// The nodes of a minority vote for each other's attempts for ever. Such a vote is no sign of a majority.
+		// The nodes of a minority vote for each other's attempts for ever. Such a vote is no sign of a quorum.
 		if ask.Claim.Node != m.self && (ask.Held || m.reachesMajorityWith(ask.Claim.Node)) {
 			v.other = v.until
 		}
@@ -70,7 +70,7 @@ func (m *Machine) asked(session Session, ask Message, now time.Duration) Message
 	return answer
 }
 
-// yield ends this node's own attempt if it has no majority yet and the ask is from a better
+// yield ends this node's own attempt if it has no quorum yet and the ask is from a better
 // claimant. So two nodes that ask at the same time do not block each other. A node may end its
 // own claim at any time.
 func (m *Machine) yield(v *voice, ask Message, now time.Duration) {
@@ -84,7 +84,7 @@ func (m *Machine) yield(v *voice, ask Message, now time.Duration) {
 	}
 }
 
-// released takes back the vote from a claim that has ended. The next claim that asks can get
+// released revokes the vote for a claim that has ended. The next claim that asks can get
 // the vote, or the vote is kept for the claimant's next process. Asks of the ended claim that
 // are still on their way will be refused.
 func (m *Machine) released(claim Claim, resource string, keep bool, now time.Duration) {

@@ -22,7 +22,7 @@ func validKeys(keys [][]byte) error {
 	return nil
 }
 
-// SetKeys replaces the keys that encrypt the gossip, while it goes on. The first encrypts from now on,
+// SetKeys replaces the keys that encrypt the gossip, while it continues. The first encrypts from now on,
 // and all of them decrypt. So the other members must know the first one before.
 func (m *Membership) SetKeys(keys [][]byte) error {
 	if err := validKeys(keys); err != nil {

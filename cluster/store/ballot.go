@@ -16,7 +16,7 @@ import (
 // know the current state, and the cluster could change nothing.
 //
 // Such a node still votes for other nodes and stores the log, since it need not understand the
-// entries for that. So the cluster keeps its majority: if most nodes are too old to read the
+// entries for that. So the cluster keeps its quorum: if most nodes are too old to read the
 // log, the newer node can still lead.
 type ballot struct {
 	raft.Transport

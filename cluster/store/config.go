@@ -63,7 +63,7 @@ type Config struct {
 	// ElectionTimeout is how long a candidate waits for votes, unless disks are slow: see
 	// paceElections. Default and minimum: the HeartbeatTimeout.
 	ElectionTimeout time.Duration
-	// LeaseTimeout is how long a leader stays the leader without answers from a majority.
+	// LeaseTimeout is how long a leader stays the leader without answers from a quorum.
 	// Default and maximum: the HeartbeatTimeout.
 	LeaseTimeout time.Duration
 	// CommitTimeout limits how late a follower applies a committed entry if the request of the

@@ -61,7 +61,7 @@ const promoteEvery = 100 * time.Millisecond
 
 // promote gives a vote to each node that AddVoter added, once the node answers and has caught up
 // with the log. If a new node had a vote from the start, it would raise the number of votes
-// needed for a majority before it can vote: the second node of a cluster would stop all writes
+// needed for a quorum before it can vote: the second node of a cluster would stop all writes
 // until it is up.
 //
 // While all members have a vote, or another node leads, promote only waits for a change.

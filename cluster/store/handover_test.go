@@ -10,7 +10,7 @@ import (
 )
 
 // slowDisk holds back each write of a term, while held is set. Each such write sends a value to writes first, and
-// goes on when it receives one from release.
+// continues when it receives one from release.
 type slowDisk struct {
 	raft.StableStore
 	held            atomic.Bool

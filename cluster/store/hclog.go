@@ -42,7 +42,7 @@ var quiet = map[string]bool{
 	"unable to get address for server, using fallback address": true,
 }
 
-// ofElections lists the messages that a node without a majority logs several times a second, for as long as that lasts.
+// ofElections lists the messages that a node without a quorum logs several times a second, for as long as that lasts.
 var ofElections = []string{"entering candidate state", "Election timeout reached, restarting election", "failed to make requestVote RPC"}
 
 // Each message of ofElections is logged at most repeatsMost times in repeatsWithin. Further ones go to the debug level.

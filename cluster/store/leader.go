@@ -23,7 +23,7 @@ func (s *Store) Leader() (name, address string) {
 	}
 	a, id := s.raft.LeaderWithID()
 	// A node that asks for votes has no leader. Raft may still name one whose heartbeat came while that one
-	// handed its lead over to this node, and then ended. Without a majority, this would stay so, and an operator
+	// handed its lead over to this node, and then ended. Without a quorum, this would stay so, and an operator
 	// could not rebootstrap the cluster.
 	// While the disk hangs, raft hears of no new leader.
 	if s.raft.State() == raft.Candidate || s.log.hang.any() {
@@ -131,7 +131,7 @@ func (s *Store) Yield(ctx context.Context, name string) error {
 // AddVoter adds a node to the Raft configuration, or changes its address. Only the leader can
 // do this; the errors are those of Submit. The node need not be running. The leader sends it
 // the log from now on, and gives it a vote once it answers and has caught up. So a new node
-// does not raise the number of votes needed for a majority before it can vote.
+// does not raise the number of votes needed for a quorum before it can vote.
 func (s *Store) AddVoter(ctx context.Context, name, address string) error {
 	for _, v := range s.Voters() {
 		if v.Name == name && v.Address == address {

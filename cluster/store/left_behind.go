@@ -27,7 +27,7 @@ type LeftBehindError struct {
 	// changes that this node has and the cluster does not.
 	Shared uint64 `json:"shared,omitempty"`
 	Only   string `json:"only,omitempty"`
-	// Strange says that the cluster has replaced its authority since, so that this node cannot find out what
+	// Strange says that the cluster has replaced its CA since, so that this node cannot find out what
 	// both have.
 	Strange bool `json:"strange,omitempty"`
 	// Removed says that an operator has removed the node.

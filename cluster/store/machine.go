@@ -22,7 +22,7 @@ type view struct {
 // Restore from one goroutine; load may be called from any.
 //
 // If this build cannot read an entry, a newer build wrote it. If the machine skipped the entry,
-// this node's state would differ from that of the other nodes for good. So the machine stops
+// this node's state would differ from that of the other nodes permanently. So the machine stops
 // there: the state stays as it is, and no snapshot of it is made. Raft then keeps this entry
 // and all later ones, until the node is started with a build that can read them.
 type machine struct {

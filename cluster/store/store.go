@@ -288,7 +288,7 @@ func (s *Store) Close() error {
 	return err
 }
 
-// fail ends this node's part in Raft for good, and leaves the state readable.
+// fail ends this node's part in Raft permanently, and leaves the state readable.
 func (s *Store) fail(err error) {
 	s.mu.Lock()
 	first := s.failure == nil

@@ -11,7 +11,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
-// Submit replicates a command to the cluster. It returns once a majority has the command on
+// Submit replicates a command to the cluster. It returns once a quorum has the command on
 // disk and this node has applied it. Only the leader can do this. If the state machine refuses
 // the command, Submit returns no error: see Result.Err.
 //

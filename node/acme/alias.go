@@ -11,7 +11,7 @@ import (
 )
 
 // Many domains have _acme-challenge.example.com as an alias (CNAME) of a name in another zone, which programs may
-// change. The authority follows the alias, so the record must stand there.
+// change. The CA follows the alias, so the record must stand there.
 const (
 	mostAliases  = 8 // in a row
 	aliasTimeout = 3 * time.Second

@@ -38,12 +38,12 @@ const (
 	longestPoll    = 30 * time.Second // between two requests for a status
 )
 
-// authority is an account with an authority.
+// authority is an account with a CA.
 type authority struct {
 	*rfc8555.Client
 	account rfc8555.Account
 	created time.Time
-	// busy is when the authority takes orders again, in seconds since 1970; 0: it has not said.
+	// busy is when the CA takes orders again, in seconds since 1970; 0: it has not said.
 	busy atomic.Int64
 }
 
@@ -95,7 +95,7 @@ func (a *authority) reach(ctx context.Context) error {
 	return fmt.Errorf("read the CA's directory: %s answers %s", a.Directory, answer.Status)
 }
 
-// setContact replaces the account's e-mail address, unless email is empty. An authority ignores the address in a request for
+// setContact replaces the account's e-mail address, unless email is empty. A CA ignores the address in a request for
 // an account that exists already (RFC 8555 7.3.1).
 func (a *authority) setContact(ctx context.Context, email string) error {
 	contact := []string{"mailto:" + email}
@@ -123,7 +123,7 @@ func newClient(a config.ACME, agent string) *authority {
 	return out
 }
 
-// until returns the time before which the authority wants no further order.
+// until returns the time before which the CA wants no further order.
 func (a *authority) until() time.Time {
 	if at := a.busy.Load(); at > 0 {
 		return time.Unix(at, 0)

@@ -15,7 +15,7 @@ type answering func() (*http.Response, error)
 
 func (a answering) RoundTrip(*http.Request) (*http.Response, error) { return a() }
 
-// hear passes an answer with this status and Retry-After through the listener of an authority.
+// hear passes an answer with this status and Retry-After through the listener of a CA.
 func hear(t *testing.T, a *authority, status int, retryAfter string) {
 	t.Helper()
 	sent := &http.Response{StatusCode: status, Header: http.Header{}, Body: http.NoBody}

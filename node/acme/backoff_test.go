@@ -31,7 +31,7 @@ func window(start, end time.Time) string {
 	return fmt.Sprintf(`{"suggestedWindow": {"start": %q, "end": %q}}`, start.Format(time.RFC3339), end.Format(time.RFC3339))
 }
 
-// inTrouble puts a proxy before the testbed's authority that spoils some answers, in ways that pebble does not have.
+// inTrouble puts a proxy before the testbed's CA that spoils some answers, in ways that pebble does not have.
 // Each of them led to another order, and each order that is finished counts against the limits.
 func (s *testbed) inTrouble(t *testing.T) {
 	type trouble struct {
@@ -108,7 +108,7 @@ func (r *refusing) Submit(context.Context, fsm.Command) (fsm.Result, error) {
 	return fsm.Result{}, errors.New("no space left on device")
 }
 
-// A failure that cannot be stored holds nothing back, so the authority got an order every two seconds.
+// A failure that cannot be stored holds nothing back, so the CA got an order every two seconds.
 func TestOrdersBackOffWhileTheClusterTakesNoChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &refusing{memory: newMemory()}

@@ -16,11 +16,11 @@ import (
 	"github.com/pharos-lb/pharos/node/tasks"
 )
 
-// record is a TXT record for an authority.
+// record is a TXT record for a CA.
 type record struct{ name, value string }
 
 const (
-	recordTTL    = 10 // seconds; resolvers of authorities do not keep records for long
+	recordTTL    = 10 // seconds; resolvers of CAs do not keep records for long
 	dnsTimeout   = 10 * time.Second
 	cleanupLimit = time.Minute
 	// cleanupHurry is how long a cleanup may continue once the node stops or hands over, since neither must wait long.

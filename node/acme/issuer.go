@@ -1,5 +1,5 @@
-// Package acme gets certificates from ACME authorities (RFC 8555), and renews them. The leader of the cluster
-// talks to the authority. Whatever it does is in the cluster's state, from which all nodes take the answers
+// Package acme gets certificates from ACME CAs (RFC 8555), and renews them. The leader of the cluster
+// talks to the CA. Whatever it does is in the cluster's state, from which all nodes take the answers
 // to challenges and the certificates, and with which the next leader continues.
 package acme
 
@@ -94,12 +94,12 @@ const (
 	// unservedRest is the time until an order is tried again that waits for its listener.
 	unservedRest = 2 * time.Second
 	// stumbled is the same if the cluster did not take a change, for example since it has no leader. It
-	// doubles up to longestStumble, because each try may send the authority an order.
+	// doubles up to longestStumble, because each try may send the CA an order.
 	stumbled       = 5 * time.Second
 	longestStumble = 15 * time.Minute
 	// spreadLimit is how long the nodes may take to learn the answers to challenges.
 	spreadLimit = 20 * time.Second
-	// askAgain is the interval for asking an authority when to renew, unless it names another one.
+	// askAgain is the interval for asking a CA when to renew, unless it names another one.
 	// askFailed is the interval after it did not answer (RFC 9773 4.3.3).
 	askAgain  = 6 * time.Hour
 	askFailed = time.Hour
@@ -280,7 +280,7 @@ func (i *Issuer) admit(ready []task, now time.Time, start func(name string)) (al
 	return all
 }
 
-// asks returns when the authority is to be asked about a certificate.
+// asks returns when the CA is to be asked about a certificate.
 func (i *Issuer) asks(chain string) time.Time {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -32,7 +32,7 @@ func (i *Issuer) attend(ctx context.Context, name string) (recorded bool) {
 	cert := find(state.Snapshot.Config, name)
 	if cert == nil {
 		j.report(ctx, "could not remove the data of a certificate that is no longer configured", j.put(ctx, nil))
-		return true // no authority is asked for that
+		return true // no CA is asked for that
 	}
 	j.sealed = *cert.ACME
 	ctx, stop := j.untilSuperseded(ctx)
@@ -117,7 +117,7 @@ func find(c config.Config, name string) *config.Certificate {
 	return nil
 }
 
-// stateError is an error of the cluster, not of the authority.
+// stateError is an error of the cluster, not of the CA.
 type stateError struct{ error }
 
 func (e *stateError) Unwrap() error { return e.error }

@@ -20,7 +20,7 @@ import (
 	"github.com/pharos-lb/pharos/node/tasks"
 )
 
-// errOrderOver means that the authority has given an order up, so the next try begins with another one.
+// errOrderOver means that the CA has given an order up, so the next try begins with another one.
 var errOrderOver = errors.New("the order cannot be completed at the authority")
 
 // An order that the CA neither finishes nor refuses is replaced after these times, or sooner if the certificate expires.
@@ -29,7 +29,7 @@ const (
 	oldestPending = time.Hour // Nothing was issued yet, so another order costs little.
 )
 
-// ended reports whether an order is of no use any more. If the authority could not be reached or is busy, the
+// ended reports whether an order is of no use any more. If the CA could not be reached or is busy, the
 // next try continues with it: the certificate may be there already, and another one counts against the limits.
 func ended(err error) bool {
 	if said, ok := errors.AsType[problem](err); ok {
@@ -77,7 +77,7 @@ func (j *job) order(ctx context.Context, state fsm.State) error {
 	return j.take(ctx, order)
 }
 
-// processed waits while the authority makes the certificate of an order.
+// processed waits while the CA makes the certificate of an order.
 func (a *authority) processed(ctx context.Context, order rfc8555.Order) (_ rfc8555.Order, err error) {
 	for began := time.Now(); order.Status == rfc8555.StatusProcessing; {
 		if time.Since(began) >= a.PollTimeout {
@@ -93,7 +93,7 @@ func (a *authority) processed(ctx context.Context, order rfc8555.Order) (_ rfc85
 	return order, nil
 }
 
-// open finds the cluster's account with the authority.
+// open finds the cluster's account with the CA.
 func (j *job) open(ctx context.Context, state fsm.State) error {
 	key, err := j.accountKey(ctx, state)
 	if err != nil {
@@ -165,7 +165,7 @@ func (j *job) resume(ctx context.Context) (rfc8555.Order, crypto.Signer, error) 
 	}
 	order, err := j.auth.GetOrder(ctx, j.auth.account, rfc8555.Order{Location: o.URL})
 	switch {
-	case ended(err): // the authority has forgotten it
+	case ended(err): // the CA has forgotten it
 		return rfc8555.Order{}, nil, nil
 	case err != nil:
 		return rfc8555.Order{}, nil, fmt.Errorf("resume the order: %w", err)
@@ -210,7 +210,7 @@ func (j *job) begin(ctx context.Context) (rfc8555.Order, crypto.Signer, error) {
 	order, err := j.auth.NewOrder(ctx, j.auth.account, ask)
 	var said problem
 	if ask.Replaces != "" && errors.As(err, &said) && said.Status != http.StatusTooManyRequests {
-		ask.Replaces = "" // another order has replaced it already, or the authority does not know it any more
+		ask.Replaces = "" // another order has replaced it already, or the CA does not know it any more
 		order, err = j.auth.NewOrder(ctx, j.auth.account, ask)
 	}
 	if err != nil {
@@ -224,7 +224,7 @@ func (j *job) begin(ctx context.Context) (rfc8555.Order, crypto.Signer, error) {
 	return order, key, j.put(ctx, &next)
 }
 
-// authorize shows the authority that the domains are ours.
+// authorize shows the CA that the domains are ours.
 func (j *job) authorize(ctx context.Context, order rfc8555.Order) error {
 	kind := ChallengeFor(j.config, j.name, j.sealed)
 	var open []rfc8555.Authorization
@@ -330,7 +330,7 @@ func (j *job) take(ctx context.Context, order rfc8555.Order) error {
 	return nil
 }
 
-// askWhen asks the authority when to renew the certificate (RFC 9773).
+// askWhen asks the CA when to renew the certificate (RFC 9773).
 func (j *job) askWhen(ctx context.Context, client *authority) {
 	leaf := Leaf(j.have.Chain)
 	if leaf == nil || j.have.Directory != j.acme.Directory {
@@ -381,7 +381,7 @@ func renewalOf(info rfc8555.RenewalInfo) *fsm.Renewal {
 	return &fsm.Renewal{Start: info.SuggestedWindow.Start.UTC(), End: info.SuggestedWindow.End.UTC(), At: info.SelectedTime.UTC(), Explanation: info.ExplanationURL}
 }
 
-// askNext returns when the authority is to be asked again: when it says, within reasonable limits (RFC 9773
+// askNext returns when the CA is to be asked again: when it says, within reasonable limits (RFC 9773
 // 4.3.2).
 func askNext(info rfc8555.RenewalInfo) time.Time {
 	now := time.Now()

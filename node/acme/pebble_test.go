@@ -37,14 +37,14 @@ import (
 // patience bounds each wait for an event.
 const patience = 2 * time.Minute
 
-// testbed is what authorities see of a cluster: a name server, and port 80 and 443 of all domains.
+// testbed is what CAs see of a cluster: a name server, and port 80 and 443 of all domains.
 type testbed struct {
 	*memory
 	authority *pebble.Authority
 	dns       string
 	secret    string      // of the key that may change the zone
 	program   hook.Config // changes the zone, as that of acme_dns does
-	// onRequest is called when the authority checks a domain by HTTP.
+	// onRequest is called when the CA checks a domain by HTTP.
 	onRequest func()
 	mu        sync.Mutex
 }
@@ -218,7 +218,7 @@ zone zone-commit shop.test
 	return hook.Config{Command: path, User: self.Username}
 }
 
-// certificate returns settings for the testbed's authority.
+// certificate returns settings for the testbed's CA.
 func (s *testbed) certificate(name string, challenge config.Challenge, domains ...string) config.Certificate {
 	a := &config.ACME{
 		Domains: domains, TermsAgreed: true, Email: "admin@shop.test", Directory: s.authority.Directory, CA: s.authority.CA, Challenge: challenge,
@@ -291,7 +291,7 @@ func TestARealAuthority(t *testing.T) {
 		s.node(t, name)
 	}
 	moved := make(chan string, 1)
-	s.onRequest = func() { // the leader is gone before the authority has its answer
+	s.onRequest = func() { // the leader is gone before the CA has its answer
 		state, _ := s.Watch()
 		moved <- state.ACME["http"].Order.URL
 		s.elect("n2")
@@ -321,7 +321,7 @@ func TestARealAuthority(t *testing.T) {
 		j := &job{Issuer: New(Config{Secrets: clear{}, Logger: slog.New(slog.DiscardHandler)})}
 		j.acme = config.ACME{Directory: s.authority.Directory, CA: s.authority.CA, Email: "new@shop.test"}
 		state, _ := s.Watch()
-		for range 2 { // The second answer shows what the authority has stored.
+		for range 2 { // The second answer shows what the CA has stored.
 			if err := j.open(t.Context(), state); err != nil {
 				t.Fatal(err)
 			}

@@ -109,11 +109,11 @@ func settings(a config.ACME) string {
 // in an hour: with these waits, there are four.
 var pauses = []time.Duration{time.Minute, 5 * time.Minute, 15 * time.Minute, time.Hour, 3 * time.Hour, 6 * time.Hour, 12 * time.Hour}
 
-// longestPause is the longest that an authority can ask for: the limits of Let's Encrypt are for a week at most. A
+// longestPause is the longest that a CA can ask for: the limits of Let's Encrypt are for a week at most. A
 // wrong answer of something in between must not stop renewals for months.
 const longestPause = 7 * 24 * time.Hour
 
-// failed returns what is stored of an order that has failed. until is the time before which the authority
+// failed returns what is stored of an order that has failed. until is the time before which the CA
 // wants no other one; zero: it has not said so.
 func failed(a config.ACME, last *fsm.Failure, err error, now, until time.Time) *fsm.Failure {
 	f := &fsm.Failure{At: now, Error: err.Error(), Count: 1, Settings: settings(a)}
@@ -147,7 +147,7 @@ func retryAt(f *fsm.Failure, leaf *x509.Certificate) time.Time {
 }
 
 // dueAtOnce returns a failure if a certificate that was just issued would be ordered again, and else nil. The next
-// one is likely to be no better, as when the authority adds a name or this node's clock is wrong, so orders
+// one is likely to be no better, as when the CA adds a name or this node's clock is wrong, so orders
 // back off as if they had failed.
 func dueAtOnce(a config.ACME, issued fsm.ACMECertificate, last *fsm.Failure, now time.Time) *fsm.Failure {
 	leaf := Leaf(issued.Chain)
@@ -182,7 +182,7 @@ func Users(c config.Config, name string) (vips []string) {
 	return vips
 }
 
-// plain returns an error as a sentence that begins with what the authority has said, if it has said
+// plain returns an error as a sentence that begins with what the CA has said, if it has said
 // something.
 func plain(err error) string {
 	if said, ok := errors.AsType[problem](err); ok {

@@ -18,7 +18,7 @@ const (
 )
 
 // FailOpenDelay is how long an open gate stays open in spite of a fault that FailOpen allows,
-// while other nodes are well. All nodes may have the same fault, for example when servers are
+// while other nodes are healthy. All nodes may have the same fault, for example when servers are
 // down. In this time each node learns from the heartbeats, which take some hundred
 // milliseconds, that the others have it too. Otherwise all nodes would withdraw the VIP for a
 // moment, also at the end of the fault, which one node notices before another. If nothing
@@ -42,7 +42,7 @@ type Gate struct {
 	lastFault time.Time
 	wellSince time.Time // since when nothing but the hold-down keeps the gate closed
 	excused   time.Time // since when the gate is open in spite of something
-	relieved  time.Time // since when another node is well; zero: none is
+	relieved  time.Time // since when another node is healthy; zero: none is
 	urgent    bool      // because of the overruled fault, nothing is served
 	yieldAt   time.Time // when the gate closes for a node that lacks less; zero: there is none
 	yielded   bool      // it was closed for such a node last
@@ -94,7 +94,7 @@ func (g Gate) Step(o Observation, now time.Time) Gate {
 		next.wellSince = now
 	}
 	rest := next.holdDown - now.Sub(next.wellSince)
-	// If no other node is well, the VIP must not wait for the hold-down.
+	// If no other node is healthy, the VIP must not wait for the hold-down.
 	if next.serving && rest > 0 && (o.OthersWell || !o.FailOpen && !g.yielded) {
 		return next.close(g.aged([]Reason{{
 			Code:    ReasonHoldDown,

@@ -235,7 +235,7 @@ func TestGateFailsOpen(t *testing.T) {
 	}
 }
 
-// Whatever comes, a gate is open exactly if it gives no reason, is well only if it
+// Whatever comes, a gate is open exactly if it gives no reason, is healthy only if it
 // is open, and never open in spite of what nothing excuses.
 func TestGateIsOpenExactlyWithoutReasons(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

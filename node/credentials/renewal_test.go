@@ -91,7 +91,7 @@ func TestANodeOutlivesItsCertificate(t *testing.T) {
 }
 
 // Two nodes run for years, and connect to each other every week. No connection fails, although each
-// certificate is valid for one year. The end of the authority is announced a year before, and a
+// certificate is valid for one year. The expiry of the CA is announced a year before, and a
 // rotation puts it off.
 //
 //test:norace

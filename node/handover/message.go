@@ -77,7 +77,7 @@ const (
 	Control Use = "control" // the control port
 )
 
-// Socket is a listening socket. The file descriptors are sent beside the message, in the
+// Socket is a listening socket. The file descriptors are sent with the message, in the
 // order of Message.Sockets.
 type Socket struct {
 	Use       Use            `json:"use"`
@@ -92,7 +92,7 @@ type Setting struct {
 	Before int    `json:"before"`
 }
 
-// Session is an established BGP session. The file descriptors are sent beside the message, in
+// Session is an established BGP session. The file descriptors are sent with the message, in
 // the order of Message.Sessions.
 type Session struct {
 	Neighbor string         `json:"neighbor"`
@@ -107,7 +107,7 @@ type Session struct {
 	BFD json.RawMessage `json:"bfd,omitempty"`
 }
 
-// descriptors returns the number of file descriptors that are sent beside the message.
+// descriptors returns the number of file descriptors that are sent with the message.
 func (m Message) descriptors() int { return len(m.Sockets) + len(m.Sessions) }
 
 // A message is sent in three parts. First come the length of its JSON and the number of file

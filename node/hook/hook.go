@@ -31,7 +31,7 @@ type Event struct {
 	VIP       string
 	Addresses []netip.Addr
 	Mode      string // arp or bgp
-	Priority  int    // This is the priority of this node in ARP mode. It is 0 in mode bgp.
+	Priority  int    // This is the priority of this node in ARP mode. It is 0 in BGP mode.
 	State     State
 	Reason    string // a sentence for a person
 	// Before is the state that was told last. It is empty for the first event. Tell sets it.

@@ -123,7 +123,7 @@ var others atomic.Pointer[func() []int]
 // Beside makes the budget leave room for the node's other processes, which share its limit after an upgrade. pids may be nil.
 func Beside(pids func() []int) { others.Store(&pids) }
 
-// othersBytes returns the memory of those processes that the kernel cannot take back.
+// othersBytes returns the memory of those processes that the kernel cannot reclaim.
 func othersBytes() (sum int64) {
 	pids := others.Load()
 	if pids == nil || *pids == nil {

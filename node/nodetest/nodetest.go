@@ -155,7 +155,7 @@ func ManyNeighbors(tb testing.TB, count int) (config.Config, nodefile.Config) {
 	return cfg, nodefile.Config{Name: "n1", Addresses: Addrs("192.0.2.1")}
 }
 
-// Certificate is for a server or an authority, as PEM.
+// Certificate is for a server or a CA, as PEM.
 func Certificate(t testing.TB) (chain, key []byte) {
 	t.Helper()
 	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

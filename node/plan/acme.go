@@ -16,8 +16,8 @@ import (
 // httpPort is the port on which certificate authorities validate HTTP-01 challenges (RFC 8555 8.3).
 const httpPort = 80
 
-// withOrdered returns a configuration in which certificates with acme have the chain and the key that an
-// authority has issued. The key is in clear text.
+// withOrdered returns a configuration in which certificates with acme have the chain and the key that a
+// CA has issued. The key is in clear text.
 func withOrdered(c config.Config, have map[string]fsm.ACMECertificate, s Secrets) (config.Config, error) {
 	if !slices.ContainsFunc(c.Certificates, func(cert config.Certificate) bool { return cert.ACME != nil }) {
 		return c, nil

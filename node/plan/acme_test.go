@@ -9,7 +9,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy"
 )
 
-// Authorities ask port 80 of each domain, whatever the configuration has there.
+// CAs ask port 80 of each domain, whatever the configuration has there.
 func TestWhoAnswersAnAuthority(t *testing.T) {
 	const certificate = `vips: [{name: web, addresses: [192.0.2.1]}]
 pools: [{name: app, servers: [{name: b1, address: "192.0.2.9:80"}]}]

@@ -10,7 +10,7 @@ import (
 	"github.com/pharos-lb/pharos/vip/owner"
 )
 
-// ARPVIPs returns the VIPs in mode arp that this node may hold. members are the names of the
+// ARPVIPs returns the VIPs in ARP mode that this node may hold. members are the names of the
 // members that vote on leases. open reports whether an address is served here. The holder treats
 // the VIPs of a group as one VIP, so that they always move together.
 func ARPVIPs(c config.Config, self nodefile.Config, members []string, open func(netip.Addr) bool, leaving bool) []holder.VIP {

@@ -22,7 +22,7 @@ type Forwarded struct {
 	config.Listener
 	addresses []netip.Addr
 	pool      config.Pool
-	arp       *config.ARP               // nil: the VIP is not in mode arp
+	arp       *config.ARP               // nil: the VIP is not in ARP mode
 	faults    map[netip.AddrPort]string // of the paths to the servers; set only while a table is made
 }
 
@@ -73,12 +73,12 @@ func forwardedListener(c config.Config, l config.Listener) Forwarded {
 	return out
 }
 
-// Environment are the data on which forwarding depends, beside the configuration and the
+// Environment are the data on which forwarding depends, besides the configuration and the
 // health of the servers.
 type Environment struct {
 	Interfaces []link.Interface
 	// FirstPort and LastPort are the range of ports for forwarding by NAT. The kernel gives
-	// none of them to a socket by itself. They are 0 if there is no such range, for the
+	// none of them to a socket automatically. They are 0 if there is no such range, for the
 	// reason in NoPorts.
 	FirstPort, LastPort uint16
 	NoPorts             string
@@ -233,7 +233,7 @@ func (l Forwarded) entrance(a netip.Addr, self nodefile.Config, all []link.Inter
 }
 
 // forwardInterfaces returns the interfaces on which packets of routers, of other nodes, of the clients of VIPs in
-// mode arp, or of servers arrive.
+// ARP mode, or of servers arrive.
 func forwardInterfaces(listeners []Forwarded, pools []backend.PoolStatus, self nodefile.Config, all []link.Interface) []string {
 	used := make(map[string]bool, len(listeners))
 	wanted := ownInterfaces(self, all)

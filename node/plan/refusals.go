@@ -37,7 +37,7 @@ func Refusals(c config.Config) diag.FieldErrors {
 	return append(refusalsOf(c, proxy.Config.FieldErrors), plainKeyRefusals(c, fsm.State{})...)
 }
 
-// EarlyRefusals returns Refusals for the document of a configuration. It begins at once on another processor, while
+// EarlyRefusals returns Refusals for the document of a configuration. It begins at once on another CPU, while
 // the caller writes the document and reads it again. If it finds a fault, the document itself is checked.
 func EarlyRefusals(cfg config.Config) config.Refusals {
 	if runtime.GOMAXPROCS(0) == 1 {

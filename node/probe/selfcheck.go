@@ -32,9 +32,9 @@ const (
 	// in its queue, and could not tell them from clients.
 	patience = 5 * time.Second
 	// overslept is the largest delay with which the timeout of a probe may be noticed. If the
-	// delay is longer, this process did not get the processor, and the result does not count.
+	// delay is longer, this process did not get the CPU, and the result does not count.
 	overslept = 50 * time.Millisecond
-	// starved is the share of time that a thread of this process may wait for a processor.
+	// starved is the share of time that a thread of this process may wait for a CPU.
 	// Above it, a late answer does not count as a failure, but only for starvedLimit: clients
 	// that get no answer for that long are not served, whatever the reason.
 	starved      = 0.3

@@ -34,7 +34,7 @@ var target = Target{
 }
 
 // watch runs a self-check on probes that the test answers, until the test ends. Its threads never wait for a
-// processor: the real waits of a busy machine are no share of the test's virtual time.
+// CPU: the real waits of a busy machine are no share of the test's virtual time.
 func watch(t *testing.T, c Config, ask func(context.Context, *prober) error, changes ...func(*SelfCheck)) *SelfCheck {
 	v := New(c)
 	for _, change := range changes {

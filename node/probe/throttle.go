@@ -7,7 +7,7 @@ import (
 )
 
 // Probes of hundreds of listeners at once take longer together than each of them may take. They are
-// then answered late, count as failed, and are repeated at once, so a node that is short of processor
+// then answered late, count as failed, and are repeated at once, so a node that is short of CPU
 // time would do little else from then on. Therefore targets that have just answered late take turns.
 // So do the first probes of new targets, which all come at once, and have no traffic yet that they
 // would have to protect. A target that gives no answer, or a wrong one, never waits: it falls as soon

@@ -9,7 +9,7 @@ import (
 // Outcome is the result of one probe.
 type Outcome struct {
 	Err error // nil: the probe has passed
-	// Late means that this process did not get enough processor time, file descriptors or ports for
+	// Late means that this process did not get enough CPU time, file descriptors or ports for
 	// a valid result. The outcome then does not count, because otherwise a busy machine would
 	// withdraw VIPs that it serves.
 	Late bool

@@ -14,10 +14,10 @@ import (
 // same time, and need only one.
 const fresh = 5 * time.Millisecond
 
-// waits measures how long the threads of this process have waited for a processor. It
+// waits measures how long the threads of this process have waited for a CPU. It
 // includes all threads, not only the event loops: a loop may be ready to run, but need
 // something that another waiting thread holds (a P of Go's scheduler). If the event loops
-// hang, no thread waits for a processor. If the machine is overloaded, some do.
+// hang, no thread waits for a CPU. If the machine is overloaded, some do.
 type waits struct {
 	read func() reading
 
@@ -28,7 +28,7 @@ type waits struct {
 type reading struct {
 	at      time.Time
 	threads map[int]thread
-	stolen  map[string]time.Duration // The host of this virtual machine has taken each processor away for this long.
+	stolen  map[string]time.Duration // The host of this virtual machine has taken each CPU away for this long.
 }
 
 type thread struct {
@@ -36,9 +36,9 @@ type thread struct {
 	runnable bool
 }
 
-// waitedSince returns how long the thread has waited for a processor in the span since an earlier reading.
+// waitedSince returns how long the thread has waited for a CPU in the span since an earlier reading.
 func (t thread) waitedSince(before thread, span time.Duration) time.Duration {
-	// The kernel's counter lacks a wait that still lasts, and the time in which the host takes the processor of a
+	// The kernel's counter lacks a wait that still lasts, and the time in which the host takes the CPU of a
 	// running thread. A thread that was runnable at both ends, and got no new slice, has wanted to run all the time.
 	// A kernel that keeps no counters shows zeros.
 	if t.runnable && before.runnable && t.Slices == before.Slices && t.Slices > 0 {
@@ -58,7 +58,7 @@ func (w *waits) now() reading {
 	return w.last
 }
 
-// starved reports whether a thread has waited for a processor, or the host has taken a processor, for too much of the
+// starved reports whether a thread has waited for a CPU, or the host has taken a CPU, for too much of the
 // time since an earlier reading. Then late answers are not the fault of this process.
 func (r reading) starved(since reading) bool {
 	span := r.at.Sub(since.at)
@@ -73,7 +73,7 @@ func (r reading) starved(since reading) bool {
 	return span > 0 && longest >= time.Duration(starved*float64(span))
 }
 
-// readWaits reads the counters of this process's threads and of the processors. It leaves out what it cannot read.
+// readWaits reads the counters of this process's threads and of the CPUs. It leaves out what it cannot read.
 func readWaits() reading {
 	entries, _ := os.ReadDir("/proc/self/task")
 	stat, _ := os.ReadFile("/proc/stat")
@@ -93,7 +93,7 @@ func readWaits() reading {
 // tick is the unit of the times in /proc/stat.
 const tick = 10 * time.Millisecond
 
-// parseStolen returns the steal time of each processor, which is the eighth number in its line (proc_stat(5)).
+// parseStolen returns the steal time of each CPU, which is the eighth number in its line (proc_stat(5)).
 func parseStolen(stat string) map[string]time.Duration {
 	stolen := map[string]time.Duration{}
 	for line := range strings.Lines(stat) {

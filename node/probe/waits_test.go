@@ -19,7 +19,7 @@ func oneThread(s cores.Schedule, runnable bool) reading {
 	return reading{threads: map[int]thread{1: {}, 2: {s, runnable}}}
 }
 
-// A process that gets no processor is excused for a second. A process that has one, and does not answer, is not.
+// A process that gets no CPU is excused for a second. A process that has one, and does not answer, is not.
 func TestAProcessThatIsStarvedDoesNotFall(t *testing.T) {
 	type span = time.Duration
 	for name, tc := range map[string]struct {

@@ -18,7 +18,7 @@ type ownTrial struct {
 	until time.Time   // by this node's monotonic clock; zero: the trial is not here
 }
 
-// over reports whether the node has to go back to the cluster's configuration by itself.
+// over reports whether the node has to roll back to the cluster's configuration automatically.
 func (o *ownTrial) over(now time.Time) bool { return o.here && !now.Before(o.until) }
 
 // own returns what this node has to carry out of a state of the cluster. The result has a Trial only if

@@ -137,7 +137,7 @@ func logExpiring(logger *slog.Logger, told map[string]time.Time, all []proxy.Cer
 	}
 }
 
-// expiring returns the certificates that end within expiryNotice. Those that are renewed by themselves count only
+// expiring returns the certificates that expire within expiryNotice. Those that are renewed automatically count only
 // when they should have been long ago.
 func expiring(all []proxy.CertificateStatus, now time.Time) (soon []proxy.CertificateStatus) {
 	for _, one := range all {

@@ -15,7 +15,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy"
 )
 
-// The log tells of a certificate from 14 days before its end, once a day. One that is renewed by itself counts only
+// The log warns of a certificate from 14 days before it expires, once a day. One that is renewed automatically counts only
 // when that should have happened long ago.
 func TestTheLogTellsOfCertificatesThatEnd(t *testing.T) {
 	var log bytes.Buffer

@@ -40,7 +40,7 @@ type Updater struct {
 	last *plan.Environment // what the reconciler was last given; nil: nothing yet
 }
 
-// setEnvironment gives the reconciler the data on which forwarding depends beside the
+// setEnvironment gives the reconciler the data on which forwarding depends, besides the
 // configuration: it completes next. t is the steering table. known says whether the members are known. If they
 // stay unknown, because the control plane does not run, forwarding starts without them.
 func (u *Updater) setEnvironment(ctx context.Context, t *steer.Table, known bool, next plan.Environment) {

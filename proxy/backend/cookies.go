@@ -33,7 +33,7 @@ func (u *Updater) cookieCodecs(pools []Config, keys []sticky.Key) (map[string]*s
 
 // nonces provides random bytes from the system. It reads many at a time, since
 // a system call would cost more than the rest of making a cookie. Each
-// processor has its own stock, so that event loops need no lock.
+// CPU has its own stock, so that event loops need no lock.
 type nonces struct{ stocks sync.Pool }
 
 type stock struct {

@@ -59,7 +59,7 @@ func fingerprintOf(c Config) fingerprint {
 }
 
 // sharedCheck is the check of one server for all pools with the same check settings and
-// intervals. Each pool evaluates the results by itself.
+// intervals. Each pool evaluates the results separately.
 type sharedCheck struct {
 	key      checkKey
 	interval time.Duration

@@ -250,7 +250,7 @@ func (s *Frontend) Introduces(source netip.Addr) bool {
 }
 
 // Bypasses reports whether a source must be refused because it is none of the proxies in front. With a PROXY header,
-// the trusted sources are further away, and may not connect by themselves.
+// the trusted sources are further away, and may not connect directly.
 func (s *Frontend) Bypasses(source netip.Addr) bool {
 	switch {
 	case !s.RefusesDirect:

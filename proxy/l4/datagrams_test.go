@@ -277,7 +277,7 @@ func TestUDPWithoutAServerDrops(t *testing.T) {
 	}
 }
 
-// During a drain, existing flows go on and new ones are refused.
+// During a drain, existing flows continue and new ones are refused.
 func TestUDPDrain(t *testing.T) {
 	server, _ := proxytest.UDP(t, "127.0.0.1:0", "a")
 	b := newUDPBench(t, "127.0.0.1:0", patience, DefaultFlows, server)
@@ -303,7 +303,7 @@ func TestUDPDrain(t *testing.T) {
 	b.acceptor = b.accept(b.l) // the test's cleanup stops this acceptor
 }
 
-// A replaced listener hands its socket over. Its flows go on, and new flows belong to the new
+// A replaced listener hands its socket over. Its flows continue, and new flows belong to the new
 // listener.
 func TestUDPSocketChangesHands(t *testing.T) {
 	one, _ := proxytest.UDP(t, "127.0.0.1:0", "1")
@@ -327,7 +327,7 @@ func TestUDPSocketChangesHands(t *testing.T) {
 	}
 }
 
-// An address can be removed and added again while its flows go on. The new listener takes over
+// An address can be removed and added again while its flows continue. The new listener takes over
 // their socket, since it cannot bind another one.
 func TestUDPAddressComesBackWhileFlowsLiveOn(t *testing.T) {
 	server, _ := proxytest.UDP(t, "127.0.0.1:0", "a")

@@ -17,7 +17,7 @@ import (
 )
 
 // packetLoop is a goroutine that serves UDP sockets. All sockets begin on one loop, where they share its wake-ups. A loop
-// that gets no pause passes sockets to other loops, of which there is at most one for each processor.
+// that gets no pause passes sockets to other loops, of which there is at most one for each CPU.
 type packetLoop struct {
 	d       *Datagrams
 	epoll   epoll

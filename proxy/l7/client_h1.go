@@ -176,7 +176,7 @@ func (s *session) advance(b []byte) {
 	}
 }
 
-// starved reports whether the session can only go on if the client sends more. left is
+// starved reports whether the session can only continue if the client sends more. left is
 // the number of bytes that it has sent and that could not be used.
 func (s *session) starved(left int) bool {
 	switch s.phase {

@@ -232,7 +232,7 @@ func (j *job) run() {
 }
 
 // jobQueue runs the jobs of all loops in their order. It starts few goroutines, so that the loops do not wait for a
-// processor. A goroutine continues while jobs wait, since a new one would have to grow its stack again.
+// CPU. A goroutine continues while jobs wait, since a new one would have to grow its stack again.
 type jobQueue struct {
 	mu          sync.Mutex
 	first, last *job

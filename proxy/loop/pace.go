@@ -26,7 +26,7 @@ const (
 
 // holdFor limits a wait that keeps the P. It is longer than a tick of the
 // kernel on purpose. For a timeout that ends before the next tick, the kernel
-// programs the processor's timer twice, which is slow in a virtual machine.
+// programs the CPU's timer twice, which is slow in a virtual machine.
 const holdFor = Tick
 
 // Timeout returns how long the wait may take with these timers. A negative time

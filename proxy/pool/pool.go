@@ -149,7 +149,7 @@ func (p *Pool) Run(ctx context.Context) {
 }
 
 // restAfter returns how long Run pauses after a step. A pool with thousands of servers that keep changing must not use
-// more than a tenth of a core. But a step also takes long if the node waits for a processor meanwhile, and a dead server
+// more than a tenth of a core. But a step also takes long if the node waits for a CPU meanwhile, and a dead server
 // gets requests during the pause. So the pause has a limit that grows with the pool.
 func restAfter(took time.Duration, servers int) time.Duration {
 	return min(9*took, time.Duration(servers)*time.Millisecond, time.Second)

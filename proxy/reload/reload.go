@@ -32,7 +32,7 @@ type Resource interface {
 	// Make makes the resource, and returns how many entries it has, for the log. It reads each file by
 	// a call of read. If it fails, the resource stays as it was.
 	Make(read Read) (entries int, err error)
-	// Warnings says what is wrong with the resource at present, beside files that cannot be read.
+	// Warnings says what is wrong with the resource at present, apart from files that cannot be read.
 	Warnings() []string
 
 	FileState() *State

@@ -197,7 +197,7 @@ func TestHostsWithVariables(t *testing.T) {
 	}
 }
 
-// Whatever clients send, they can neither end a line nor leave the folder, the parameter or the
+// Whatever clients send, they can neither end a line nor leave the directory, the parameter or the
 // host where their value stands.
 func TestClientsCannotBreakOut(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -80,7 +80,7 @@ func newAuthority(name string, change ...func(*x509.Certificate)) *authority {
 	return &authority{must(x509.ParseCertificate(der)), key}
 }
 
-// intermediate returns an authority whose certificate a has issued.
+// intermediate returns an intermediate CA that a has issued.
 func (a *authority) intermediate(name string) *authority {
 	key := newP256()
 	t := template(name)

@@ -22,7 +22,7 @@ type Challenge struct {
 	Answer string // the key authorization (RFC 8555 8.1)
 }
 
-// acmeProtocol is the protocol that such an authority asks for by ALPN. No other client does.
+// acmeProtocol is the protocol that such a CA asks for by ALPN. No other client does.
 const acmeProtocol = "acme-tls/1"
 
 var acmeIdentifier = asn1.ObjectIdentifier{1, 3, 6, 1, 5, 5, 7, 1, 31}
@@ -46,7 +46,7 @@ func (s *Store) SetChallenges(all []Challenge) error {
 	return nil
 }
 
-// challenged returns the configuration for an authority that checks a domain. It returns nil for all other
+// challenged returns the configuration for a CA that checks a domain. It returns nil for all other
 // clients.
 func (s *Store) challenged(hello *tls.ClientHelloInfo) *tls.Config {
 	if len(hello.SupportedProtos) != 1 || hello.SupportedProtos[0] != acmeProtocol {

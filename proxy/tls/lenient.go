@@ -44,7 +44,7 @@ func (s *Store) Lenient(c ServerConfig) *Lenient {
 	}
 	authorities, _ := parsePool(c.ClientCA)
 	if authorities == nil {
-		authorities = x509.NewCertPool() // Otherwise, the authorities of the system would count.
+		authorities = x509.NewCertPool() // Otherwise, the CAs of the system would count.
 	}
 	return &Lenient{config: c, authorities: authorities, now: s.now}
 }
@@ -71,7 +71,7 @@ func (l *Lenient) verify(state tls.ConnectionState) error {
 }
 
 // examine returns all errors, the gravest first. A certificate with wrong dates is verified without them, so
-// that an ignored date does not hide a forgery, a revocation or an expired authority.
+// that an ignored date does not hide a forgery, a revocation or an expired CA.
 func (l *Lenient) examine(state tls.ConnectionState) (chains [][]*x509.Certificate, flaws []flaw) {
 	if len(state.PeerCertificates) == 0 {
 		return nil, nil

@@ -92,7 +92,7 @@ func nameOf(s *Store, cert *x509.Certificate) string {
 }
 
 // A change of certificates affects only new handshakes. Established connections
-// go on, and a listener never lacks a certificate, whichever change comes
+// continue, and a listener never lacks a certificate, whichever change comes
 // first.
 func TestCertificatesChangeUnderConnections(t *testing.T) {
 	root := newAuthority("Root")

@@ -177,7 +177,7 @@ func (c ServerConfig) clientCertificates() bool {
 	return c.ClientAuth == OptionalClientCrt || c.ClientAuth == RequireClientCert
 }
 
-// Distrusts reports whether c verifies clients without an authority that an earlier configuration had, or refuses
+// Distrusts reports whether c verifies clients without a CA that an earlier configuration had, or refuses
 // an error that it ignored.
 func (c ServerConfig) Distrusts(earlier ServerConfig) bool {
 	if slices.ContainsFunc(earlier.IgnoreErrors, func(e ClientError) bool { return !slices.Contains(c.IgnoreErrors, e) }) {
@@ -186,7 +186,7 @@ func (c ServerConfig) Distrusts(earlier ServerConfig) bool {
 	if !c.clientCertificates() || bytes.Equal(c.ClientCA, earlier.ClientCA) {
 		return false
 	}
-	was, _ := parseChain(earlier.ClientCA) // Without authorities, the list is empty.
+	was, _ := parseChain(earlier.ClientCA) // Without CAs, the list is empty.
 	is, _ := parseChain(c.ClientCA)
 	return slices.ContainsFunc(was, func(authority *x509.Certificate) bool { return !slices.ContainsFunc(is, authority.Equal) })
 }

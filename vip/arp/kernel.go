@@ -18,7 +18,7 @@ var ErrKernelAnswers = errors.New("the kernel answers ARP requests for VIPs that
 // always stricter.
 //
 // Package addr raises a 0, and reports settings that cannot be read. It leaves other values alone, since an operator has
-// chosen them, and they do no harm in mode bgp or on other interfaces.
+// chosen them, and they do no harm in BGP mode or on other interfaces.
 func checkKernel(procSys, name string) error {
 	highest := 0
 	var remedy []string

@@ -25,7 +25,7 @@ type Policy struct {
 	// available for PreemptDelay.
 	Preempt      bool
 	PreemptDelay time.Duration
-	// Lease is the duration of the lease. If no majority answers for this time, it counts as
+	// Lease is the duration of the lease. If no quorum answers for this time, it counts as
 	// unreachable.
 	Lease time.Duration
 	// Place is the position of this node, from 0, in the order in which nodes try the last
@@ -68,7 +68,7 @@ type Code string
 
 const (
 	CodeLease      Code = "lease"       // held by lease
-	CodeLastResort Code = "last-resort" // held without a lease: there is no majority, and no other machine answers
+	CodeLastResort Code = "last-resort" // held without a lease: there is no quorum, and no other machine answers
 	CodeGate       Code = "gate-closed"
 	CodeCarrier    Code = "no-carrier"
 	CodeLink       Code = "link-unusable"
@@ -77,7 +77,7 @@ const (
 	CodeOther      Code = "held-by-other"
 	CodeReturning  Code = "returning"   // this node was disconnected until just now, so the others have precedence
 	CodeAsking     Code = "asking"      // the lease is free, or seems to be free
-	CodeMajority   Code = "no-majority" // no majority, and the VIP is strict or the probe has not ended
+	CodeMajority   Code = "no-majority" // no quorum, and the VIP is strict or the probe has not ended
 )
 
 // Decision says what this node must do.
@@ -125,7 +125,7 @@ type Owner struct {
 	Conflicts uint64 // number of conflicts while this node answered
 	last      Decision
 
-	lostAt      time.Time // when the majority became unreachable
+	lostAt      time.Time // when the quorum became unreachable
 	probeAt     time.Time // time of the next probe
 	probing     bool
 	resort      bool      // this node answers without a lease
@@ -135,7 +135,7 @@ type Owner struct {
 	betterSince time.Time
 	yieldUntil  time.Time
 	unplugged   bool // the link had no carrier at the last step
-	silent      bool // the majority was unreachable at the last step
+	silent      bool // the quorum was unreachable at the last step
 	returnUntil time.Time
 }
 
@@ -202,8 +202,8 @@ func (o *Owner) decide(p Policy, see Observation, now time.Time) Decision {
 	return o.alone(p, see, now)
 }
 
-// noteReturn detects that this node has its link or the majority back. It ignores the
-// majority if the node has answered as a last resort, since it was serving clients all the
+// noteReturn detects that this node has its link or the quorum back. It ignores the
+// quorum if the node has answered as a last resort, since it was serving clients all the
 // time.
 func (o *Owner) noteReturn(p Policy, see Observation, now time.Time) {
 	silent := see.Unanswered >= p.Lease
@@ -228,7 +228,7 @@ func (o *Owner) held(p Policy, see Observation, defend bool, now time.Time) Deci
 	return Decision{Answer: true, Ask: true, Bid: true, Defend: defend, Code: CodeLease, Message: "this node holds the lease"}
 }
 
-// alone decides if no majority can be reached.
+// alone decides if no quorum can be reached.
 func (o *Owner) alone(p Policy, see Observation, now time.Time) Decision {
 	const message = "a majority of the members cannot be reached"
 	waits := Decision{Ask: true, Bid: true, Code: CodeMajority, Message: message}

@@ -2,7 +2,7 @@
 // over sessions on the control port, and calls the lease machine when something is due.
 //
 // A node asks each other member over a separate session. When the process of a claimant ends,
-// the kernel closes its sessions. The members then take back at once the votes that they
+// the kernel closes its sessions. The members then immediately revoke the votes that they
 // granted over them.
 package agent
 
@@ -37,7 +37,7 @@ type Config struct {
 	// Promises is not reliable yet. See Adopt.
 	Succeeds bool
 	// Lazy lets the agent open its sessions only after Connect, or when it first wants a lease. Most clusters have no VIP in
-	// mode arp, and idle sessions need heartbeats. The agent answers the sessions of other members in any case.
+	// ARP mode, and idle sessions need heartbeats. The agent answers the sessions of other members in any case.
 	Lazy   bool
 	Logger *slog.Logger // if nil, nothing is logged
 	// Now reads a clock that also runs while the machine is suspended. If it is nil, the
@@ -187,7 +187,7 @@ func (a *Agent) Forget(resource string) {
 	a.settle(nil)
 }
 
-// State returns the present state of a resource, and how long ago a majority last answered.
+// State returns the present state of a resource, and how long ago a quorum last answered.
 func (a *Agent) State(resource string) (s lease.State, unanswered time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -321,7 +321,7 @@ func (a *Agent) Lateness() Lateness {
 	return a.late
 }
 
-// Pause returns the least time between two passes over some resources. Without a majority, each of them is due at times
+// Pause returns the least time between two passes over some resources. Without a quorum, each of them is due at times
 // of its own, and a pass for each would take a whole core.
 func Pause(resources int) time.Duration {
 	return min(time.Duration(resources)*40*time.Microsecond, 10*time.Millisecond)

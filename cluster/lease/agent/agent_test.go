@@ -209,7 +209,7 @@ func TestOneOfThreeHoldsAndTheOthersFollow(t *testing.T) {
 		t.Fatalf("epoch %d follows %d", secondState.Epoch, firstState.Epoch)
 	}
 
-	// The process of the second node ends. The last node gets the lease, if a majority is left
+	// The process of the second node ends. The last node gets the lease, if a quorum is left
 	// to grant it.
 	first.SetWant("web", true, want(0))
 	second.stop()

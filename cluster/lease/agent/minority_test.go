@@ -57,7 +57,7 @@ func TestANodeWithoutAMajorityOutranksNobody(t *testing.T) {
 	})
 }
 
-// A node that has its majority or its link back raises its rank.
+// A node that has its quorum or its link back raises its rank.
 func TestWatchersLearnOfANewRank(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes := inMemory(t, 3, new(atomic.Int64))

@@ -28,7 +28,7 @@ func TestPromtoolAcceptsTheMetrics(t *testing.T) {
 	promtool(t, string(textOf(sample())), "check", "metrics")
 }
 
-// The file of tests has a cluster that is well, where nothing fires, and one for each alert.
+// The file of tests has a cluster that is healthy, where nothing fires, and one for each alert.
 func TestAlertRules(t *testing.T) {
 	promtool(t, "", "test", "rules", "prometheus/alerts_test.yml")
 	rules, tests := read(t, "prometheus/alerts.yml"), read(t, "prometheus/alerts_test.yml")

@@ -28,7 +28,7 @@ type Config struct {
 	// Collector is its address: http://, https://, grpc:// or grpcs://, with the port if it is not 4318 or 4317.
 	Collector string
 	Headers   map[string]string // sent with each request
-	CA        string            // PEM; empty: the system's authorities
+	CA        string            // PEM; empty: the system's CAs
 	// Resource is what all spans have in common, such as service.name.
 	Resource map[string]string
 	Version  string // This is the version of Pharos.

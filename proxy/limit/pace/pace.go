@@ -12,7 +12,7 @@
 // The last two are known only by trying. A client that fails them is left alone for some time.
 //
 // The rate of the client then falls while other clients are late, and rises while they are not.
-// Each node decides by itself, from its own requests.
+// Each node decides locally, from its own requests.
 package pace
 
 import (
@@ -207,7 +207,7 @@ func (p *Pacer) spare(c *Client, reason string) {
 	p.release(c, reason)
 }
 
-// release lets all requests of the watched client go on at once. The caller holds p.mu.
+// release lets all requests of the watched client continue at once. The caller holds p.mu.
 func (p *Pacer) release(c *Client, reason string) {
 	p.watched.Store(nil)
 	close(c.released)

@@ -53,7 +53,7 @@ func (u *usual) learn(p *period, length time.Duration) {
 	u.requests = u.requests*kept + float64(p.requests)
 	u.seconds = u.seconds*kept + length.Seconds()
 	for i, n := range p.others {
-		// Old counts become 0, since processors are slow with numbers that are nearly 0.
+		// Old counts become 0, since CPUs are slow with numbers that are nearly 0.
 		if u.answers[i] = u.answers[i]*float32(kept) + n; u.answers[i] < 0.001 {
 			u.answers[i] = 0
 		}

@@ -112,7 +112,7 @@ func BenchmarkEngines(b *testing.B) {
 		{128, 1, 1},
 	} {
 		b.Run(fmt.Sprintf("size=%d/conns=%d/loops=%d", c.size, c.conns, c.loops), func(b *testing.B) {
-			// A loop may occupy its processor while it waits.
+			// A loop may occupy its CPU while it waits.
 			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(c.loops + 1))
 			origin := netip.MustParseAddrPort(spawn(b, "origin").line(b))
 			client := spawn(b, "client")

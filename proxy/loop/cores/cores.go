@@ -1,4 +1,4 @@
-// Package cores shares the processors between the event loops and all other work.
+// Package cores shares the CPUs between the event loops and all other work.
 package cores
 
 import (
@@ -10,12 +10,12 @@ import (
 // count is read before anything in this process raises GOMAXPROCS.
 var count = runtime.GOMAXPROCS(0)
 
-// Count returns how many processors the process may keep busy. Unlike GOMAXPROCS, it does not
+// Count returns how many CPUs the process may keep busy. Unlike GOMAXPROCS, it does not
 // include the room that this package or BFD has added.
 func Count() int { return count }
 
 // BesideLoops returns how many goroutines may compute for a long time at once. It leaves one
-// processor to the event loops, if there are several.
+// CPU to the event loops, if there are several.
 func BesideLoops() int { return max(1, count-1) }
 
 // room is the number of Ps that no event loop of the proxy has. A thread that blocks in a system

@@ -13,8 +13,8 @@ import (
 // Schedule has the scheduler's counters of a thread (Linux, Documentation/scheduler/sched-stats.rst).
 type Schedule struct {
 	Ran    time.Duration
-	Waited time.Duration // This is how long the thread has waited for a processor. The kernel adds a wait only when it has ended.
-	Slices int64         // This is how often the thread got a processor.
+	Waited time.Duration // This is how long the thread has waited for a CPU. The kernel adds a wait only when it has ended.
+	Slices int64         // This is how often the thread got a CPU.
 }
 
 // ScheduleOf reads the counters of a thread of this process. ok is false if the thread has ended.
@@ -23,7 +23,7 @@ func ScheduleOf(thread int) (s Schedule, ok bool) {
 	return parseSchedstat(readOfThread(thread, "schedstat", b[:]))
 }
 
-// Runnable reports whether a thread of this process runs, or waits for a processor.
+// Runnable reports whether a thread of this process runs, or waits for a CPU.
 func Runnable(thread int) bool {
 	var b [64]byte
 	stat := readOfThread(thread, "stat", b[:])
@@ -58,8 +58,8 @@ func parseSchedstat(line []byte) (s Schedule, ok bool) {
 }
 
 // Batch switches one thread between Linux's usual scheduling policy and SCHED_BATCH (sched(7)). With that policy, the
-// thread gets the same share of a processor, but an event does not let it interrupt a thread that is running. If a client or a
-// server runs there, the thread then finds several events at once. On a free processor, the policy changes nothing.
+// thread gets the same share of a CPU, but an event does not let it interrupt a thread that is running. If a client or a
+// server runs there, the thread then finds several events at once. On a free CPU, the policy changes nothing.
 //
 // Only a goroutine that is locked to its thread may use a Batch, and it must turn it off before it unlocks. Go starts no
 // other thread from a locked one, so none inherits the policy.

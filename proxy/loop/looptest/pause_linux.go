@@ -223,7 +223,7 @@ func testEOFWhilePaused(t *testing.T, e Engine) {
 	}, nil)
 }
 
-// A round once served all bulk transfers, so that hundreds of downloads delayed each small request by a second.
+// If a round served all bulk transfers, hundreds of downloads would delay each small request by a second.
 func testBulkTakesTurns(t *testing.T, e Engine) {
 	const transfers, fullRead = 4, 64 << 10
 	l, paused, served := e.start(t), make(chan *check, 1), make(chan bool, transfers)

@@ -65,7 +65,7 @@ func (all *coroutines) take(h *handshake) *coroutine {
 	return c
 }
 
-// give takes back a coroutine whose handshake has ended.
+// give returns a coroutine for reuse after its handshake.
 func (all *coroutines) give(c *coroutine) {
 	c.job = nil
 	if all.closed || len(all.idle) == keptCoroutines {

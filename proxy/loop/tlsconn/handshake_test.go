@@ -144,7 +144,7 @@ func TestHandshakesThatFail(t *testing.T) {
 	}
 }
 
-// A refused client may go on sending for a while. It gets the alert and not a
+// A refused client may continue sending for a while. It gets the alert and not a
 // reset, unless it sends a lot.
 func TestRefusedClientsGetTheAlert(t *testing.T) {
 	inBubble(t, Limits{}, func(r *rig) {
@@ -182,7 +182,7 @@ func TestRefusedClientsGetTheAlert(t *testing.T) {
 func TestClientCertificateOfAStranger(t *testing.T) {
 	inBubble(t, Limits{}, func(r *rig) {
 		server := serverConfig()
-		server.ClientAuth = tls.RequireAndVerifyClientCert // verified by the system's authorities
+		server.ClientAuth = tls.RequireAndVerifyClientCert // verified by the system's CAs
 		e, _ := r.accept(server, nil)
 		config := clientConfig(tls.VersionTLS12)
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {

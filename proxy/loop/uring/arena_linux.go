@@ -4,7 +4,7 @@ import "golang.org/x/sys/unix"
 
 // arena has the memory for the data that is sent in this round, as small
 // adjacent pieces. The kernel completes each send during its submission, so the
-// memory can be reused in the next round and stays in the processor's cache.
+// memory can be reused in the next round and stays in the CPU's cache.
 //
 // The memory is outside of Go's heap, because a piece must not be moved or
 // changed until its send has completed, even if its connection is closed

@@ -118,6 +118,6 @@ func pack(ctx context.Context, out io.Writer, in *os.File) error {
 	}
 }
 
-// pauseAfter returns the pause after a portion, which leaves the processor to other work. A portion needs a few
+// pauseAfter returns the pause after a portion, which leaves the CPU to other work. A portion needs a few
 // milliseconds of it. One that took much longer has mostly waited, as for a stalled disk, so the pause has a limit.
 func pauseAfter(took time.Duration) time.Duration { return min(9*took, time.Second) }

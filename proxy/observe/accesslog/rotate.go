@@ -55,7 +55,7 @@ type oldFile struct {
 
 func (f oldFile) remove() { _ = os.Remove(f.path) } // ignores errors, since another process may have removed the file
 
-// compressed matches the ending of a file that is compressed, or is being compressed. Release 9305f0b6 leaves ".gz.part".
+// compressed matches the ending of a file that is compressed, or is being compressed. The previous release leaves ".gz.part".
 var compressed = regexp.MustCompile(`\.gz(\.part|` + regexp.QuoteMeta(atomicfile.Temporary) + `\d+)?$`)
 
 // plain reports whether f is not compressed yet.

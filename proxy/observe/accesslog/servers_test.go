@@ -49,7 +49,7 @@ func start(t *testing.T, path string, args ...string) {
 }
 
 // rsyslogConfig takes TLS from OpenSSL. The driver for GnuTLS searches for a random prime number at each start, which takes
-// up to seconds of processor time.
+// up to seconds of CPU time.
 const rsyslogConfig = `
 global(workDirectory="DIR" defaultNetstreamDriverCAFile="DIR/ca.pem" defaultNetstreamDriverCertFile="DIR/ca.pem" defaultNetstreamDriverKeyFile="DIR/key.pem")
 module(load="imuxsock" SysSock.Use="off")

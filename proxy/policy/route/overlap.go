@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 )
 
-// overlaps finds the guarded rules that match a request beside the rule that takes it.
+// overlaps finds the guarded rules that match a request in addition to the rule that takes it.
 type overlaps struct {
 	guarded *Table // It has the guarded rules in their widened form, under their own indexes.
 	// known has for each rule where it lies inside other rules. A pair is compared when a request first needs it,

@@ -9,7 +9,7 @@ import (
 // The classic outage. Five servers carry 70 % of what they can. Two are lost,
 // so that the load is 117 % of what is left. Requests queue in the servers,
 // which slow down as they do; clients give up after a second, and ask again, up
-// to three times; servers go on working for those who have left. From then on
+// to three times; servers continue working for those who have left. From then on
 // most work is done for nobody, and retries keep it so: a metastable failure
 // (Bronson, Aghayev, Charapko, Zhu, "Metastable Failures in Distributed
 // Systems", HotOS 2021), which outlasts its cause. The proxy's part is to keep

@@ -13,7 +13,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/wire/http1"
 )
 
-// Step compresses the responses of servers. Package l7 calls it beside the event loops.
+// Step compresses the responses of servers. Package l7 calls it outside the event loops.
 type Step struct {
 	config.Compress // Its Types are patterns for [step.Like].
 	codings         []Coding

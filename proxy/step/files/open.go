@@ -15,7 +15,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step/compress"
 )
 
-// This file runs beside the event loops, since disks may take long.
+// This file runs outside the event loops, since disks may take long.
 
 // opening bounds how many requests wait for a disk at a time, since each takes a thread.
 var opening = make(chan struct{}, 64)

@@ -23,7 +23,7 @@ import (
 type Source struct {
 	Chain string // file with the chain in PEM, the leaf first
 	Key   string // file with the key; empty: Chain has it too
-	// Directory has several certificates: in files that have the key too, in files with the key beside them
+	// Directory has several certificates: in files that have the key too, in files with the key next to them
 	// (a.crt and a.key), or in directories as those of certbot (fullchain.pem and privkey.pem).
 	Directory string
 }

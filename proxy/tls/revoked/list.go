@@ -36,8 +36,8 @@ func serialOf(n *big.Int) (s serial) {
 // list is one revocation list whose signature was verified.
 type list struct {
 	made, next time.Time // thisUpdate and nextUpdate; next may be zero
-	scope      string    // see [point]: authorities may split their lists; empty: it has all certificates
-	clients    bool      // it covers certificates of clients, and not only of authorities
+	scope      string    // see [point]: CAs may split their lists; empty: it has all certificates
+	clients    bool      // it covers certificates of clients, and not only of CAs
 	revoked    map[serial]struct{}
 }
 
@@ -82,7 +82,7 @@ func split(data []byte) (lists [][]byte, err error) {
 }
 
 // parse reads a list in DER and verifies it (RFC 5280 section 6.3.3). It returns the number of its
-// authority.
+// CA.
 func parse(der []byte, authorities []*x509.Certificate) (*list, int, error) {
 	crl, err := parseAnyVersion(der)
 	if err != nil {
@@ -143,12 +143,12 @@ func parseAnyVersion(der []byte) (*x509.RevocationList, error) {
 	}
 	crl, err := x509.ParseRevocationList(newer)
 	if err == nil {
-		crl.RawTBSRevocationList = signed // The authority has signed the original.
+		crl.RawTBSRevocationList = signed // The CA has signed the original.
 	}
 	return crl, err
 }
 
-// authorityOf returns the number of the authority that has signed a list.
+// authorityOf returns the number of the CA that has signed a list.
 func authorityOf(crl *x509.RevocationList, authorities []*x509.Certificate) (int, error) {
 	problem := fmt.Errorf("was issued by %s, which is not an authority in client_ca", crl.Issuer)
 	for i, a := range authorities {

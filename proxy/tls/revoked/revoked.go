@@ -1,5 +1,5 @@
 // Package revoked decides which certificates of clients are no longer good, by the revocation
-// lists (CRLs) of the authorities that have issued them (RFC 5280 section 5).
+// lists (CRLs) of the CAs that have issued them (RFC 5280 section 5).
 package revoked
 
 import (
@@ -30,7 +30,7 @@ type Config struct {
 func (c Config) Empty() bool { return len(c.PEM)+len(c.Files) == 0 }
 
 // Lists are the revocation lists of a listener. A client's certificate is accepted if its issuer
-// has a list, and no list revokes the certificate or one of the authorities above it. A list whose
+// has a list, and no list revokes the certificate or one of the CAs above it. A list whose
 // next update is overdue stays in use, with a warning: else all clients would be refused at once
 // when somebody forgets to make a new one.
 type Lists struct {
@@ -45,15 +45,15 @@ type Lists struct {
 
 // version is a snapshot of the lists.
 type version struct {
-	lists  [][]*list           // by the numbers of authorities
-	barred []*x509.Certificate // No chain may end in one of these authorities.
+	lists  [][]*list           // by the numbers of CAs
+	barred []*x509.Certificate // No chain may end in one of these CAs.
 }
 
 // maxFile bounds the memory for reading a list. It has some 400,000 certificates then.
 const maxFile = 16 << 20
 
 // New returns the lists of a listener, and reuses them if they are already loaded. ca has the
-// authorities for its clients, in PEM. New fails if a file cannot be read completely and has no last
+// CAs for its clients, in PEM. New fails if a file cannot be read completely and has no last
 // good version.
 func New(k *reload.Reloader, log *slog.Logger, ca []byte, c Config) (*Lists, error) {
 	return reload.Share(k, newLists(log, ca, c), func(l *Lists) bool {
@@ -114,9 +114,9 @@ func (l *Lists) Make(file reload.Read) (certificates int, err error) {
 	return certificates, nil
 }
 
-// barred returns the authorities that were revoked, and those below them. Package x509 ends a chain at
-// any authority in client_ca, also at an intermediate one, so the chain does not show who is above it.
-// An authority stays good as long as one certificate of its signer does, since that may have been renewed.
+// barred returns the CAs that were revoked, and those below them. Package x509 ends a chain at
+// any CA in client_ca, also at an intermediate one, so the chain does not show who is above it.
+// A CA stays good as long as one certificate of its signer does, since that may have been renewed.
 func (l *Lists) barred(known [][]*list) (all []*x509.Certificate) {
 	signers, revoked := make([][]int, len(l.authorities)), make([]bool, len(l.authorities))
 	for i, a := range l.authorities {
@@ -146,7 +146,7 @@ func (l *Lists) barred(known [][]*list) (all []*x509.Certificate) {
 	return all
 }
 
-// signersOf returns the numbers of the authorities that have signed the certificate of another one. A root has none.
+// signersOf returns the numbers of the CAs that have signed the certificate of another one. A root has none.
 func (l *Lists) signersOf(cert *x509.Certificate) (numbers []int) {
 	for i, a := range l.authorities {
 		if bytes.Equal(a.RawSubject, cert.RawIssuer) && !sameAuthority(a, cert) &&
@@ -162,7 +162,7 @@ func sameAuthority(a, b *x509.Certificate) bool {
 	return bytes.Equal(a.RawSubject, b.RawSubject) && bytes.Equal(a.RawSubjectPublicKeyInfo, b.RawSubjectPublicKeyInfo)
 }
 
-// add adds the lists in data to those of their authorities. Of several for the same certificates,
+// add adds the lists in data to those of their CAs. Of several for the same certificates,
 // the latest counts.
 func (l *Lists) add(known [][]*list, data []byte) error {
 	all, err := split(data)

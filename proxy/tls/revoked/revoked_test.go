@@ -95,8 +95,8 @@ func shown(chain ...*x509.Certificate) *tls.ConnectionState {
 	return &tls.ConnectionState{PeerCertificates: chain[:1], VerifiedChains: [][]*x509.Certificate{chain}}
 }
 
-// verified returns the state after a handshake with a listener that has the authorities in ca. Each of them ends a
-// chain, also one that is no root. The client sends its certificate first, and may send those of authorities.
+// verified returns the state after a handshake with a listener that has the CAs in ca. Each of them ends a
+// chain, also one that is no root. The client sends its certificate first, and may send those of CAs.
 func verified(t *testing.T, ca []byte, sent ...*x509.Certificate) tls.ConnectionState {
 	t.Helper()
 	opts := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}

@@ -233,7 +233,7 @@ func TestServerGoesAway(t *testing.T) {
 		p.client.NewStream(request("POST"), true)
 	}
 	// After the first of two GOAWAYs, no new streams begin and all existing
-	// ones go on.
+	// ones continue.
 	p.want(p.feed(appendGoAway(nil, maxStreamID, NoError, "")), nil)
 	if diff := cmp.Diff([]string{"goaway NO_ERROR"}, p.take()); diff != "" {
 		t.Error(diff)

@@ -138,7 +138,7 @@ func TestFloods(t *testing.T) {
 	}
 }
 
-// Ordinary clients never count as a flood, however long they go on.
+// Ordinary clients never count as a flood, however long they continue.
 //
 //test:norace
 func TestOrdinaryUseIsNoFlood(t *testing.T) {

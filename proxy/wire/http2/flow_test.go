@@ -103,7 +103,7 @@ func TestSlowReaderHoldsWritersBack(t *testing.T) {
 	if limit := maxBatch + maxFrame + 1000; p.out.pending > limit {
 		t.Errorf("%d bytes are pending, want at most %d", p.out.pending, limit)
 	}
-	// Once the system accepts data again, all streams go on and complete.
+	// Once the system accepts data again, all streams continue and complete.
 	for range 1000 {
 		p.out.pending = 0
 		p.want(p.server.Drained(p.now), nil)

@@ -188,7 +188,7 @@ func TestWindowsOfSlowReadersShrink(t *testing.T) {
 	}
 }
 
-// When the node's memory for windows is used up, bodies go on with windows of the configured
+// When the node's memory for windows is used up, bodies continue with windows of the configured
 // size.
 func TestWindowsStayWithinTheNodesMemory(t *testing.T) {
 	for name, begin := range far(t) {

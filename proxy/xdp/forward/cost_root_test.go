@@ -16,7 +16,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/xdp/xdptest"
 )
 
-// clockRate is the processor's clock in GHz. It is that of the machine on which the figures
+// clockRate is the CPU's clock in GHz. It is that of the machine on which the figures
 // were first measured.
 const clockRate = 2.1
 

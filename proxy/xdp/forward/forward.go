@@ -101,7 +101,7 @@ type Table struct {
 	// deny.
 	AllUp bool
 	// FlowIdle and Unrest are as in steer.Table. With ModeNAT, datagrams of unknown flows are
-	// handed on to the other nodes for the time FlowIdle after each change of Unrest.
+	// steered to the other nodes for the time FlowIdle after each change of Unrest.
 	// FlowIdle is 0 if there are no other nodes or steering is off.
 	FlowIdle time.Duration
 	Unrest   uint64
@@ -111,7 +111,7 @@ type Table struct {
 	// TunnelPort is the servers' UDP port in ModeTunnel. 0: DefaultTunnelPort.
 	TunnelPort uint16
 	// Members are the addresses of the other nodes, and SteeringPort is the port of the
-	// steering tunnel, as in steer.Table. Packets that other nodes hand on are forwarded here
+	// steering tunnel, as in steer.Table. Packets that other nodes steer are forwarded here
 	// if the flow belongs to this node.
 	Members      []netip.Addr
 	SteeringPort uint16

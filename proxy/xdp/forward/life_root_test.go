@@ -65,7 +65,7 @@ func TestChild(t *testing.T) {
 	_ = f.Run(ctx)
 }
 
-// Clients do not notice that the process was killed. Flows go on, new ones are forwarded, and
+// Clients do not notice that the process was killed. Flows continue, new ones are forwarded, and
 // the next process takes all of them over.
 func TestForwardingOutlivesItsProcess(t *testing.T) {
 	t.Run("at the ingress", func(t *testing.T) { outlivesItsProcess(t, false) })

@@ -255,7 +255,7 @@ func (p *program) setServer(at uint32, s forwardServer) error {
 	return p.objects.Servers.Put(at*p.row, &s)
 }
 
-// traffic yields the map indexes of a server's counts, one for each processor.
+// traffic yields the map indexes of a server's counts, one for each CPU.
 func (p *program) traffic(server uint32) iter.Seq[uint32] {
 	return func(yield func(uint32) bool) {
 		for at := server*p.row + 1; at < (server+1)*p.row && yield(at); at++ {

@@ -46,7 +46,7 @@ type program struct {
 	// inherited is true if the maps have the flows of an earlier process.
 	inherited bool
 	hz        uint32 // ticks per second of the program's clock
-	row       uint32 // number of map entries for each server: one for itself, and one for its traffic on each processor
+	row       uint32 // number of map entries for each server: one for itself, and one for its traffic on each CPU
 }
 
 // load loads the program into the kernel. If there is already a compatible program on these

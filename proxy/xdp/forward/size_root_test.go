@@ -10,7 +10,7 @@ import (
 
 // A million flows fit into 300 MiB of the kernel's memory, including all other
 // maps. It runs alone, since a kernel may clear that memory
-// without letting any other thread have the processor.
+// without letting any other thread have the CPU.
 //
 //test:alone
 func TestMemoryOfAMillionFlows(t *testing.T) {

@@ -166,7 +166,7 @@ func (c Counts) plus(o Counts) Counts {
 	}
 }
 
-// counts returns the sums of a server's counts on all processors.
+// counts returns the sums of a server's counts on all CPUs.
 func (p *program) counts(server uint32) (Counts, error) {
 	active, err := p.active(server)
 	if err != nil {

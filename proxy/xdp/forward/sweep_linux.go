@@ -51,7 +51,7 @@ func (s *sweeper) sweep(p *program) error {
 	return p.sweep(from, part)
 }
 
-// sweepAtOnce is the maximum number of entries that are checked in one call. The processor
+// sweepAtOnce is the maximum number of entries that are checked in one call. The CPU
 // handles no packets during a call.
 const sweepAtOnce = 4096
 

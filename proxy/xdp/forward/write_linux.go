@@ -275,7 +275,7 @@ func (w *writer) clear(server uint32) error {
 	return nil
 }
 
-// clearRefused resets a service's counts of refused flows on all processors.
+// clearRefused resets a service's counts of refused flows on all CPUs.
 func (w *writer) clearRefused(at uint32) error {
 	cpus, err := ebpf.PossibleCPU()
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 
 // BenchmarkSteering reports the time that the program takes for a packet, without that of an
 // empty program. There are 32 connections, each with a request in flight. It measures packets
-// at the node that has the connections, at a node that does not know them and hands them on,
+// at the node that has the connections, at a node that does not know them and steers them,
 // and packets that arrive by the tunnel.
 func BenchmarkSteering(b *testing.B) {
 	f := newFabric(b, 2)

@@ -111,7 +111,7 @@ func network(v uint16) uint32 {
 	return uint32(binary.NativeEndian.Uint16(b[:]))
 }
 
-// asked says to which nodes packets of unknown connections are handed on, and how.
+// asked says to which nodes packets of unknown connections are steered, and how.
 type asked struct {
 	order   []int       // slots
 	ways    map[int]way // by slot; nodes without a way are not asked
@@ -208,7 +208,7 @@ func follow[V comparable](m *ebpf.Map, has, want map[netip.Addr]V) error {
 	return nil
 }
 
-// counts returns the sums of the counts of all processors.
+// counts returns the sums of the counts of all CPUs.
 func (p *program) counts() (Counts, error) {
 	var sums [steerCountCOUNT_MAX]uint64
 	for processor := range p.objects.Counts.MaxEntries() {

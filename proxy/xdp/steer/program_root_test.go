@@ -121,7 +121,7 @@ func (b *bench) run(t testing.TB, frame []byte) (action uint32, after []byte) {
 	return action, o.DataOut
 }
 
-// me returns the tunnel header of packets that this node hands on.
+// me returns the tunnel header of packets that this node steers.
 func (b *bench) me(flags uint8) carried {
 	return carried{hops: 1, generation: b.table.generation(), flags: flags, tried: slotsOf(0)}
 }
@@ -154,7 +154,7 @@ func TestPacketsOfTheNetwork(t *testing.T) {
 	for _, row := range []struct {
 		name   string
 		packet []byte // the IP packet
-		hands  bool   // the packet is handed on; otherwise it stays
+		hands  bool   // the packet is steered; otherwise it stays
 	}{
 		{"IPv4, to another address", xdptest.IPv4(client4, elsewhere, unix.IPPROTO_TCP, 0, nil, ack), false},
 		{"IPv4, a SYN where somebody listens", packet4(unix.IPPROTO_TCP, xdptest.TCP(40000, 80, xdptest.SYN, nil)), false},
@@ -412,7 +412,7 @@ func TestPacketsOfTheTunnel(t *testing.T) {
 		header carried
 		packet []byte
 		action uint32
-		to     netip.Addr // the next node, if the packet is handed on
+		to     netip.Addr // the next node, if the packet is steered
 		as     carried
 	}{
 		{name: "known here", from: node2, header: by2, packet: syn, action: actOK},

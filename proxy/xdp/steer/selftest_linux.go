@@ -13,7 +13,7 @@ import (
 // selfTestPort is the tunnel's port in the self-test. Any port works, since no packet reaches a network.
 const selfTestPort = 7000
 
-// try tests the program with packets. It hands them on and receives them again, as two nodes
+// try tests the program with packets. It steers them and receives them again, as two nodes
 // would, for each address family. This is necessary because the kernel refuses some unsupported
 // operations only when it processes a packet. try restores the program's maps.
 func (p *program) try() error {

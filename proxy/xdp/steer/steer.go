@@ -1,7 +1,7 @@
 // Package steer steers packets between nodes in the kernel. (Package forward forwards packets to
 // servers.) When the next hops of ECMP change, the router distributes flows again and sends
 // packets of existing connections to nodes that do not know them. A program at the ingress of
-// the node's interfaces (bpf/steer.c) hands such a packet on to the other nodes through a
+// the node's interfaces (bpf/steer.c) forwards such a packet to the other nodes through a
 // tunnel, one after the other, until one of them knows the connection. This does not use a
 // hash, so new connections stay on the node to which the router sent them. As long as no flows
 // have moved, steering only costs a lookup of the socket. See DESIGN.md.
@@ -52,7 +52,7 @@ type Table struct {
 	// datagrams are not steered.
 	FlowIdle time.Duration
 	// Unrest changes when an event may have caused routers to move flows. For the time FlowIdle
-	// after a change, datagrams of flows that this node does not know are handed on to the
+	// after a change, datagrams of flows that this node does not know are steered to the
 	// other nodes, since the flows may be new or belong to one of them.
 	Unrest uint64
 	// CutOff says that this node seems to have lost its network, so the other nodes may be well although they do not answer.
@@ -130,7 +130,7 @@ func (t Table) generation() uint16 {
 
 // Counts has counts of packets since the program was loaded.
 type Counts struct {
-	Handed    uint64 // handed on from this node to another one
+	Handed    uint64 // steered from this node to another one
 	Received  uint64 // received by this node from another one
 	Taken     uint64 // the part of Received that belonged to connections of this node
 	Unknown   uint64 // not known by any node; this node answers them, usually with a reset

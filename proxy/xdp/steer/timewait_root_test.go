@@ -59,7 +59,7 @@ func TestASocketInTimeWaitGetsItsOwnPackets(t *testing.T) {
 	}
 }
 
-// A node without a listener hands a new connection on, even if it has an earlier one in TIME-WAIT.
+// A node without a listener steers a new connection, even if it has an earlier one in TIME-WAIT.
 func TestASocketInTimeWaitTakesNoNewConnection(t *testing.T) {
 	f := newFabric(t, 2)
 	f.steer(false)

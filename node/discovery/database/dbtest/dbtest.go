@@ -166,7 +166,7 @@ func (s *Server) RestartWith(files map[string]string) {
 	s.Start()
 }
 
-// Backup copies the files of the server, and returns a function that takes it back to them. Both restart it.
+// Backup copies the files of the server, and returns a function that restores them. Both restart it.
 func (s *Server) Backup() (restore func()) {
 	s.t.Helper()
 	stopped := func(script string) {
