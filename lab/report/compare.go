@@ -31,7 +31,7 @@ type Comparison struct {
 type Compared struct {
 	// Figure is the figure's name in Summary.
 	Figure string `json:"figure"`
-	// What is the figure's name for people.
+	// What is the human-readable name of the figure.
 	What string `json:"what"`
 	// Unit is ms, connections or percent.
 	Unit string `json:"unit"`

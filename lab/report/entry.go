@@ -32,11 +32,11 @@ type Skipped struct {
 type Entry struct {
 	// ID is the document's name in the history.
 	ID string `json:"id,omitempty"`
-	// Started is when its first run began, in UTC.
+	// Started is when its first run started, in UTC.
 	Started time.Time `json:"started"`
 	// Drill is the drill's name.
 	Drill string `json:"drill"`
-	// Node is the broken nodes of all runs, as a text for people.
+	// Node is the broken nodes of all runs, as human-readable text.
 	Node string `json:"node,omitempty"`
 	// Site is the lab or the VIP that the drill tested.
 	Site string `json:"site"`
@@ -46,9 +46,9 @@ type Entry struct {
 	Version string `json:"version,omitempty"`
 	// Runs is the number of runs.
 	Runs int `json:"runs"`
-	// Valid says that every run is valid.
+	// Valid reports whether every run is valid.
 	Valid bool `json:"valid"`
-	// Passed says that every run is valid and stays within all limits.
+	// Passed reports whether every run is valid and stays within all limits.
 	Passed bool `json:"passed"`
 	// Verdict is the result in one sentence.
 	Verdict string `json:"verdict"`

@@ -20,11 +20,11 @@ type Document struct {
 	Version string `json:"version,omitempty"`
 	// By says who ran the drill.
 	By *Operator `json:"by,omitempty"`
-	// Started is when the first run began, in UTC.
+	// Started is when the first run started, in UTC.
 	Started time.Time `json:"started"`
-	// Passed says that every run is valid and stays within all limits.
+	// Passed reports whether every run is valid and stays within all limits.
 	Passed bool `json:"passed"`
-	// Valid says that every run is valid. An invalid run proves neither success nor failure.
+	// Valid reports whether every run is valid. An invalid run proves neither success nor failure.
 	Valid bool `json:"valid"`
 	// Verdict is the result in one sentence.
 	Verdict string `json:"verdict"`
@@ -42,7 +42,7 @@ type Operator struct {
 	Host string `json:"host"`
 }
 
-// Run is one run of a drill. Its times count from the beginning of the first step, which injects the fault. For "pharos drill
+// Run is one run of a drill. Its times count from the start of the first step, which injects the fault. For "pharos drill
 // spread", they count from the first probe.
 type Run struct {
 	// Drill is the drill's name.
@@ -51,22 +51,22 @@ type Run struct {
 	Site string `json:"site"`
 	// Target is the address and port that the probes went to.
 	Target string `json:"target"`
-	// Probe says what the probes sent and expected, as a text for people. Only drills of a real cluster have it.
+	// Probe says what the probes sent and expected, as human-readable text. Only drills of a real cluster have it.
 	Probe string `json:"probe,omitempty"`
-	// Node is the broken node or nodes, as a text for people.
+	// Node is the broken node or nodes, as human-readable text.
 	Node string `json:"node,omitempty"`
 	// Victim is the node that the verdict is about. It had to leave the next hops, or had to stay in them.
 	Victim string `json:"victim,omitempty"`
-	// Segment says that there is no router. One node at a time then holds the VIP, and the next hop is the node to which the
+	// Segment reports whether there is no router. One node at a time then holds the VIP, and the next hop is the node to which the
 	// client's machine sent its packets.
 	Segment bool `json:"segment"`
 	// Faults are the injected faults. They were all active at the same time.
 	Faults []Fault `json:"faults,omitempty"`
-	// Started is when the run began, in UTC.
+	// Started is when the run started, in UTC.
 	Started time.Time `json:"started"`
-	// Valid says that the measurements of the run can be trusted.
+	// Valid reports whether the measurements of the run can be trusted.
 	Valid bool `json:"valid"`
-	// Passed says that the run is valid and stays within all limits.
+	// Passed reports whether the run is valid and stays within all limits.
 	Passed bool `json:"passed"`
 	// Verdict is the result in one sentence.
 	Verdict string `json:"verdict"`
@@ -90,7 +90,7 @@ type Run struct {
 	LastFailureMS *float64 `json:"last_failure_ms,omitempty"`
 	// LongestGapMS is the length of the longest outage.
 	LongestGapMS float64 `json:"longest_gap_ms"`
-	// Outages are the outages, in the order of time.
+	// Outages are the outages, in chronological order.
 	Outages []Outage `json:"outages,omitempty"`
 	// BrokenAlive counts the connections that broke although their node was alive.
 	BrokenAlive BrokenAlive `json:"broken_alive"`
@@ -101,7 +101,7 @@ type Run struct {
 	// Checks are the drill's additional checks: commands that an operator would try, and effects of this fault that the clients had
 	// to see.
 	Checks []Check `json:"checks,omitempty"`
-	// NextHops are the router's next hops for the target, at the beginning and after each change. Without a router, they are the
+	// NextHops are the router's next hops for the target, at the start and after each change. Without a router, they are the
 	// nodes to which the clients sent their packets.
 	NextHops []Hops `json:"next_hops,omitempty"`
 	// Router is the router that next_hops describes, if there are several routers.
@@ -128,7 +128,7 @@ type Run struct {
 
 // Fault is one injected fault.
 type Fault struct {
-	// Kind is a fixed word: kill, silence, link-down, ...
+	// Kind is a stable identifier: kill, silence, link-down, ...
 	Kind string `json:"kind"`
 	// Node is the node that has the fault.
 	Node string `json:"node"`
@@ -153,9 +153,9 @@ type Counts struct {
 
 // Reason says why a run is invalid, or which limit it exceeded.
 type Reason struct {
-	// Code is a fixed word.
+	// Code is a stable identifier.
 	Code string `json:"code"`
-	// Message is a sentence for people.
+	// Message is a human-readable sentence.
 	Message string `json:"message"`
 }
 
@@ -179,7 +179,7 @@ type Limits struct {
 type Judged struct {
 	// Code is the code of the reason that is given if the limit is exceeded.
 	Code string `json:"code"`
-	// What is the name of the limit for people, such as "longest gap".
+	// What is the human-readable name of the limit, such as "longest gap".
 	What string `json:"what"`
 	// Limit is the highest allowed value. It is absent if the check has no number.
 	Limit *float64 `json:"limit,omitempty"`
@@ -187,7 +187,7 @@ type Judged struct {
 	Found *float64 `json:"found,omitempty"`
 	// Unit is the unit of limit and found: ms, connections or percent.
 	Unit string `json:"unit,omitempty"`
-	// Holds says that the run stays within the limit.
+	// Holds reports whether the run stays within the limit.
 	Holds bool `json:"holds"`
 }
 
@@ -225,7 +225,7 @@ type BrokenAlive struct {
 type Phase struct {
 	// Name is before, during or after. For "pharos drill spread", it is all.
 	Name string `json:"name"`
-	// StartMS is when it began.
+	// StartMS is when it started.
 	StartMS float64 `json:"start_ms"`
 	// LengthMS is how long it lasted.
 	LengthMS float64 `json:"length_ms"`
@@ -250,7 +250,7 @@ type Latency struct {
 type Step struct {
 	// Name is the action: kill, start, drain, ...
 	Name string `json:"name"`
-	// AtMS is when it began.
+	// AtMS is when it started.
 	AtMS float64 `json:"at_ms"`
 	// TookMS is how long the action took.
 	TookMS float64 `json:"took_ms"`
@@ -283,7 +283,7 @@ type Hops struct {
 type RouterHops struct {
 	// Router is the router's name.
 	Router string `json:"router"`
-	// NextHops are its next hops for the target, at the beginning and after each change.
+	// NextHops are its next hops for the target, at the start and after each change.
 	NextHops []Hops `json:"next_hops"`
 }
 
@@ -296,7 +296,7 @@ type Event struct {
 	// Of is the party that caused or observed the event: drill, operator, router or clients. With several routers, it is the
 	// router's name. Without a router, it is client.
 	Of string `json:"of"`
-	// Text is a description for people.
+	// Text is a human-readable description.
 	Text string `json:"text"`
 }
 
@@ -305,7 +305,7 @@ type Event struct {
 type Clock struct {
 	// Of is the machine: router, or client if there is no router.
 	Of string `json:"of"`
-	// Shared says that both machines use the same clock, so no correction is needed.
+	// Shared reports whether both machines use the same clock, so no correction is needed.
 	Shared bool `json:"shared"`
 	// OffsetMS is how far the other clock was ahead. Its times were corrected by this offset.
 	OffsetMS float64 `json:"offset_ms"`
@@ -315,14 +315,14 @@ type Clock struct {
 
 // Window is the time from one step to the next.
 type Window struct {
-	// Name is before, after, or the name of the step with which the window begins.
+	// Name is before, after, or the name of the step with which the window starts.
 	Name string `json:"name"`
-	// StartMS is when it began.
+	// StartMS is when it started.
 	StartMS float64 `json:"start_ms"`
 	// LengthMS is how long it lasted.
 	LengthMS float64 `json:"length_ms"`
 	Counts
-	// LongestGapMS is the longest of the outages that began in the window.
+	// LongestGapMS is the longest of the outages that started in the window.
 	LongestGapMS float64 `json:"longest_gap_ms"`
 	// ConvergedMS is the time from the step until the router showed its effect. It is absent if no effect was required, or if the
 	// router showed none.
