@@ -21,6 +21,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/store"
 	"github.com/pharos-lb/pharos/node/credentials"
 	"github.com/pharos-lb/pharos/node/datadir"
+	"github.com/pharos-lb/pharos/node/formation"
 	"github.com/pharos-lb/pharos/node/nodefile"
 	"github.com/pharos-lb/pharos/vip/netnstest"
 )
@@ -312,7 +313,7 @@ func TestALostNodeFileIsWrittenAsAdvised(t *testing.T) {
 			var missing string
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			if waited := datadir.Await(ctx, dir, func(what string) { missing = what; cancel() }); missing == "" || !strings.HasSuffix(err.Error(), missing) {
+			if waited := datadir.Await(ctx, dir, formation.Input{}, func(what string) { missing = what; cancel() }); missing == "" || !strings.HasSuffix(err.Error(), missing) {
 				t.Errorf("a service waits for %q, %v", missing, waited)
 			}
 			lines := regexp.MustCompile(`"([a-z]+: \S+)"`).FindAllStringSubmatch(err.Error(), -1)

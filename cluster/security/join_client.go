@@ -3,9 +3,7 @@ package security
 import (
 	"context"
 	"crypto"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -59,17 +57,13 @@ func Join(ctx context.Context, c JoinConfig) (*Joined, error) {
 	} else if exists {
 		return nil, fmt.Errorf("%s: %w: to join another one, empty %s first", Path(c.Dir), ErrExists, c.Dir)
 	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	applicant, err := NewApplicant()
 	if err != nil {
-		return nil, fmt.Errorf("make the node key: %w", err)
+		return nil, err
 	}
-	csr, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
-	if err != nil {
-		return nil, fmt.Errorf("make the certificate request: %w", err)
-	}
-	request := joinRequest{TokenID: c.Token.ID(), Secret: c.Token.secret[:], Node: c.Name, Address: c.Address, CSR: csr}
+	request := joinRequest{TokenID: c.Token.ID(), Secret: c.Token.secret[:], Node: c.Name, Address: c.Address, CSR: applicant.CSR}
 	for start := time.Now(); ; {
-		joined, err := joinOnce(ctx, c, key, request)
+		joined, err := joinOnce(ctx, c, applicant.key, request)
 		if err == nil || !errors.Is(err, ErrRetry) || time.Since(start) > joinPatience {
 			return joined, err
 		}
@@ -103,7 +97,12 @@ func joinOnce(ctx context.Context, c JoinConfig, key crypto.Signer, request join
 	if answer.Code != "" {
 		return nil, &JoinError{Address: c.Server, Message: answer.Message, Cause: refusals[answer.Code]}
 	}
-	files, err := joinedFiles(c, key, answer)
+	files, err := joinedFiles(c.Name, key, answer)
+	// The connection was verified with the CA that the token names. During a rotation, the node's
+	// certificate may come from the other one.
+	if _, both := answer.Rotation[caBothFile]; err == nil && !both && sha256.Sum256(answer.CACert) != c.Token.Fingerprint() {
+		err = ErrFingerprint
+	}
 	if err != nil {
 		return nil, fmt.Errorf("join at %s: the answer is unusable: %w", c.Server, err)
 	}
@@ -141,15 +140,10 @@ func dialJoin(ctx context.Context, address string, ca Fingerprint) (net.Conn, er
 }
 
 // joinedFiles checks an answer, and makes the files of the new node from it.
-func joinedFiles(c JoinConfig, key crypto.Signer, answer joinAnswer) (map[string][]byte, error) {
+func joinedFiles(node string, key crypto.Signer, answer joinAnswer) (map[string][]byte, error) {
 	ca, err := x509.ParseCertificate(answer.CACert)
 	if err != nil {
 		return nil, fmt.Errorf("read the CA certificate: %w", err)
-	}
-	// The connection was verified with the CA that the token names. During a rotation, the node's
-	// certificate may come from the other one.
-	if _, both := answer.Rotation[caBothFile]; !both && fingerprintOf(ca) != c.Token.Fingerprint() {
-		return nil, ErrFingerprint
 	}
 	leaf, err := x509.ParseCertificate(answer.NodeCert)
 	if err != nil {
@@ -162,8 +156,8 @@ func joinedFiles(c JoinConfig, key crypto.Signer, answer joinAnswer) (map[string
 	if err != nil {
 		return nil, err
 	}
-	if name != c.Name || clusterID != answer.ClusterID {
-		return nil, fmt.Errorf("the certificate is for node %s of cluster %s, but one for %s of %s was requested", name, clusterID, c.Name, answer.ClusterID)
+	if name != node || clusterID != answer.ClusterID {
+		return nil, fmt.Errorf("the certificate is for node %s of cluster %s, but one for %s of %s was requested", name, clusterID, node, answer.ClusterID)
 	}
 	if len(answer.GossipKey) != keyBytes {
 		return nil, fmt.Errorf("the gossip key has %d bytes, want %d", len(answer.GossipKey), keyBytes)

@@ -138,7 +138,7 @@ func (s *JoinServer) admit(ctx context.Context, request joinRequest) (joinAnswer
 	if len(request.Secret) != secretBytes || len(request.TokenID) != 2*tokenIDBytes {
 		return joinAnswer{}, fmt.Errorf("%w: the token has the wrong size", ErrInvalidRequest)
 	}
-	if _, err := s.answer(request.Node, public); err != nil { // before the token is used up
+	if _, err := s.identity.answer(request.Node, public); err != nil { // before the token is used up
 		return joinAnswer{}, err
 	}
 	hash := sha256.Sum256(request.Secret)
@@ -147,21 +147,23 @@ func (s *JoinServer) admit(ctx context.Context, request joinRequest) (joinAnswer
 	}
 	// From now on, a rotation waits for the new member too. So no secret that is read here is
 	// dropped before the new member has its successor.
-	return s.answer(request.Node, public)
+	answer, err := s.identity.answer(request.Node, public)
+	answer.Members = s.admitter.Members()
+	return answer, err
 }
 
-// answer returns what a new member gets.
-func (s *JoinServer) answer(node string, public *ecdsa.PublicKey) (joinAnswer, error) {
-	unlock, err := lock(s.identity.dir)
+// answer returns the certificate and the keys for a new member.
+func (id *Identity) answer(node string, public *ecdsa.PublicKey) (joinAnswer, error) {
+	unlock, err := lock(id.dir)
 	if err != nil {
 		return joinAnswer{}, err
 	}
 	defer unlock()
-	shared, err := readCommon(s.identity.dir)
+	shared, err := readCommon(id.dir)
 	if err != nil {
 		return joinAnswer{}, err
 	}
-	ca, err := shared.authority(s.identity.dir)
+	ca, err := shared.authority(id.dir)
 	if err != nil {
 		return joinAnswer{}, err
 	}
@@ -173,18 +175,18 @@ func (s *JoinServer) answer(node string, public *ecdsa.PublicKey) (joinAnswer, e
 	if err != nil {
 		return joinAnswer{}, err
 	}
-	both, err := readRotation(s.identity.dir)
+	both, err := readRotation(id.dir)
 	if err != nil {
 		return joinAnswer{}, err
 	}
 	var trust *fsm.Trust
-	if t := s.identity.Trust(); t != nil {
+	if t := id.Trust(); t != nil {
 		trust = &fsm.Trust{Version: t.Version, Nodes: t.Nodes} // the rest could be too large for a message
 	}
 	return joinAnswer{
 		Trust:     trust,
 		ClusterID: shared.clusterID, NodeCert: cert, CACert: shared.ca.Raw, SealedCA: sealed,
-		ClusterKey: shared.clusterKeys[0], GossipKey: shared.gossipKeys[0], Rotation: both, Members: s.admitter.Members(),
+		ClusterKey: shared.clusterKeys[0], GossipKey: shared.gossipKeys[0], Rotation: both,
 	}, nil
 }
 

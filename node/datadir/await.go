@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/store"
+	"github.com/pharos-lb/pharos/node/formation"
 	"github.com/pharos-lb/pharos/node/nodefile"
 )
 
@@ -17,19 +18,26 @@ const awaitEvery = 100 * time.Millisecond
 // Await waits until the node in dir can start, or returns the error of ctx. The directory
 // must be complete, as "pharos init" or "pharos join" creates it. This machine must also have
 // the node's addresses, which a container or a booting machine may get later. Await calls
-// tell with what is missing, each time that this changes.
-func Await(ctx context.Context, dir string, tell func(missing string)) error {
+// tell with what is missing, each time that this changes. If the node is meant to form a cluster
+// with its peers, by env or otherwise, Await does that.
+func Await(ctx context.Context, dir string, env formation.Input, tell func(missing string)) error {
 	ticker := time.Tick(awaitEvery)
 	said := ""
-	for {
-		missing, err := missingOf(dir)
-		if missing == "" || err != nil {
-			return err
-		}
+	tellOnce := func(missing string) {
 		if missing != said {
 			tell(missing)
 			said = missing
 		}
+	}
+	for {
+		missing, err := formation.Continue(ctx, dir, env, tellOnce)
+		if missing == "" && err == nil {
+			missing, err = missingOf(dir)
+		}
+		if missing == "" || err != nil {
+			return err
+		}
+		tellOnce(missing)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -53,7 +61,7 @@ func missingOf(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if len(c.Peers) == 0 && !store.Opened(dir) && store.Lost(dir) == nil {
+	if formation.Blank(dir) || formation.Unfinished(dir) || len(c.Peers) == 0 && !store.Opened(dir) && store.Lost(dir) == nil {
 		return unmade, nil
 	}
 	for _, at := range []string{c.Address, c.Gossip} {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/setup"
+	"github.com/pharos-lb/pharos/node/formation"
 	"github.com/pharos-lb/pharos/node/nodefile"
 )
 
@@ -24,7 +25,7 @@ func TestAWholeNodeIsAwaited(t *testing.T) {
 	misses(dir, "pharos init")
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := Await(ended, dir, tell); !errors.Is(err, context.Canceled) {
+	if err := Await(ended, dir, formation.Input{}, tell); !errors.Is(err, context.Canceled) {
 		t.Errorf("error %v", err)
 	}
 	if err := nodefile.Write(dir, nodefile.Config{Name: "n1", Address: "127.0.0.1:7443"}.WithDefaults()); err != nil {
@@ -43,21 +44,30 @@ func TestAWholeNodeIsAwaited(t *testing.T) {
 	if err := nodefile.Write(joined, nodefile.Config{Name: "n2", Address: "127.0.0.2:7443", Peers: []string{"127.0.0.1:7443"}}.WithDefaults()); err != nil {
 		t.Fatal(err)
 	}
-	misses(joined, "")
-	if err := Await(t.Context(), joined, tell); err != nil {
+	misses(joined, "pharos init") // a node file alone makes no member
+	misses(withIdentity(t, joined), "")
+	if err := Await(t.Context(), joined, formation.Input{}, tell); err != nil {
 		t.Error(err)
 	}
 	if len(told) != 1 || !strings.Contains(told[0], "pharos init") {
 		t.Errorf("told %q, want what the first one waited for", told)
 	}
-	elsewhere := t.TempDir()
+	elsewhere := withIdentity(t, t.TempDir())
 	if err := nodefile.Write(elsewhere, nodefile.Config{Name: "n3", Address: "192.0.2.1:7443", Peers: []string{"127.0.0.1:7443"}}.WithDefaults()); err != nil {
 		t.Fatal(err)
 	}
 	misses(elsewhere, "address 192.0.2.1")
-	heard := t.TempDir()
+	heard := withIdentity(t, t.TempDir())
 	if err := nodefile.Write(heard, nodefile.Config{Name: "n4", Address: "127.0.0.1:7443", Gossip: "192.0.2.2:7946", Peers: []string{"127.0.0.1:7443"}}.WithDefaults()); err != nil {
 		t.Fatal(err)
 	}
 	misses(heard, "address 192.0.2.2")
+}
+
+func withIdentity(t *testing.T, dir string) string {
+	t.Helper()
+	if _, err := setup.Found(dir, "n2", time.Hour); err != nil {
+		t.Fatal(err)
+	}
+	return dir
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 
@@ -12,6 +13,19 @@ import (
 
 	"github.com/pharos-lb/pharos/vip/link"
 )
+
+// HostName returns the name of this machine without its domain.
+func HostName() (string, error) {
+	host, err := os.Hostname()
+	if err != nil {
+		return "", err
+	}
+	name, _, _ := strings.Cut(strings.ToLower(host), ".")
+	if name == "" || name == "localhost" {
+		return "", fmt.Errorf("the host name %q cannot be used as a node name", host)
+	}
+	return name, nil
+}
 
 // MainAddress returns the address by which other machines reach this one: the only one on the
 // interfaces with a default route or, without such a route, on all of them. IPv4 comes first. If

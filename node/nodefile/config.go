@@ -12,10 +12,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/pharos-lb/pharos/cluster/atomicfile"
 	"github.com/pharos-lb/pharos/cluster/boundedfile"
 	"github.com/pharos-lb/pharos/cluster/config/diag"
 	"github.com/pharos-lb/pharos/cluster/config/schema"
@@ -36,9 +38,15 @@ type Config struct {
 	// Addresses are the addresses by which routers reach this node. They are its BGP next hops, and the first IPv4 address is its
 	// router ID. Default: the host of address.
 	Addresses []netip.Addr `json:"addresses"`
-	// Peers are the control addresses of other members. The node contacts them before it knows the cluster's state. `pharos join`
-	// writes them. Default: none.
+	// Peers are the control addresses of the members, which the node contacts before it knows the cluster's state. The port is 7443 if
+	// you leave it out. `pharos init --peers` and `pharos join` write them. Default: none.
 	Peers []string `json:"peers"`
+	// SecretFile makes a node with an empty data directory form a cluster with its peers, as `pharos init --peers` does. The file has
+	// the secret that they share. It is not read once the node is a member. Default: none.
+	SecretFile string `json:"secret_file"`
+	// ConfigFile is the first configuration of a cluster that is formed with secret_file. It is not read once the node is a member:
+	// use `pharos apply` for changes. Default: none.
+	ConfigFile string `json:"config_file"`
 	// DrainTimeout is how long a stopping node waits for requests and connections in flight.
 	DrainTimeout time.Duration `json:"drain_timeout" default:"10s" filled:"true" always:"true" range:"0s..1h"`
 	// UpgradeTimeout is how long the old process continues to serve its open connections after an upgrade.
@@ -126,9 +134,10 @@ func (c Config) WithDefaults() Config {
 
 // derived returns c with what is absent, and follows from its address, filled in.
 func (c Config) derived() Config {
-	if c.Address != "" {
-		if _, _, err := net.SplitHostPort(c.Address); err != nil {
-			c.Address = net.JoinHostPort(unbracket(c.Address), strconv.Itoa(DefaultControlPort))
+	c.Address, c.Peers = WithControlPort(c.Address), slices.Clone(c.Peers)
+	for i, peer := range c.Peers {
+		if _, err := ParseHostPort(WithControlPort(peer)); err == nil { // an error quotes the user's text
+			c.Peers[i] = WithControlPort(peer)
 		}
 	}
 	host, _, _ := net.SplitHostPort(c.Address)
@@ -144,6 +153,14 @@ func (c Config) derived() Config {
 		}
 	}
 	return c
+}
+
+// WithControlPort adds the default control port to a host that has no port.
+func WithControlPort(address string) string {
+	if _, _, err := net.SplitHostPort(address); err == nil || address == "" {
+		return address
+	}
+	return net.JoinHostPort(unbracket(address), strconv.Itoa(DefaultControlPort))
 }
 
 func unbracket(host string) string {
@@ -191,6 +208,15 @@ func (c Config) check() diag.FieldErrors {
 	for i, p := range c.Peers {
 		if _, err := ParseHostPort(p); err != nil {
 			add(fmt.Sprintf("peers[%d]", i), "is %v", err)
+		}
+	}
+	for _, f := range []struct{ field, value string }{{"secret_file", c.SecretFile}, {"config_file", c.ConfigFile}} {
+		switch {
+		case f.value == "":
+		case !filepath.IsAbs(f.value):
+			add(f.field, "is %q, must be an absolute path", f.value)
+		case len(c.Peers) == 0 || c.SecretFile == "":
+			add(f.field, "has no effect: to form a cluster, set both peers and secret_file")
 		}
 	}
 	if _, _, err := ParsePorts(c.ForwardPorts); c.ForwardPorts != "" && err != nil {
@@ -288,16 +314,12 @@ func Write(dir string, c Config) error {
 	if err := c.Validate(); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(filepath.Join(dir, FileName), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	if err != nil {
-		return fmt.Errorf("write the node file: %w", err)
+	path := filepath.Join(dir, FileName)
+	if _, err := os.Lstat(path); err == nil {
+		return fmt.Errorf("write the node file: %s: %w", path, fs.ErrExist)
 	}
-	_, err = f.Write(schema.Write(c))
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		_ = os.Remove(f.Name()) // a half-written one would stop the next attempt
-		return fmt.Errorf("write the node file: %w", err)
-	}
-	return nil
+	// A half-written file would stop the next attempt.
+	return atomicfile.Write(path, schema.Write(c), 0o644)
 }
 
 // Remove takes away what Write made.

@@ -75,6 +75,15 @@ func Join(ctx context.Context, j Joining) (Joined, error) {
 // HasIdentity says whether dir belongs to a cluster.
 func HasIdentity(dir string) (bool, error) { return security.Exists(dir) }
 
+// ClusterID returns the ID of the cluster that dir belongs to.
+func ClusterID(dir string) (string, error) {
+	identity, err := security.Load(dir)
+	if err != nil {
+		return "", err
+	}
+	return identity.ClusterID(), nil
+}
+
 // Forget removes the certificates and keys that Found or Join wrote to dir, if a later step has
 // failed. If the node is already a member of the cluster, it stays one.
 func Forget(dir string) error {

@@ -251,7 +251,7 @@ cluster as its own. Then join the other nodes, with tokens from "pharos token cr
 		Example: "  pharos restore cluster.age --name n1 --address 10.0.9.2",
 		Args:    cli.Args(1, 1, "a FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			config, err := flags.config(cmd, home)
+			config, err := flags.config(cmd, home, o.Dir)
 			if err != nil {
 				return err
 			}

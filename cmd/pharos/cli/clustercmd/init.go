@@ -15,6 +15,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/setup"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/views"
+	"github.com/pharos-lb/pharos/node/formation"
 	"github.com/pharos-lb/pharos/node/nodefile"
 )
 
@@ -27,11 +28,20 @@ type nodeFlags struct {
 func (f *nodeFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.name, "name", "", "the node's name, unique in the cluster (default: this machine's name)")
 	// In these commands, --address is the address of the new node, not that of a node to ask.
-	cmd.Flags().StringVar(&f.address, "address", "", "where other nodes reach this one, IP or IP:PORT (default: this machine's address, if it has only one; port 7443)")
+	cmd.Flags().StringVar(&f.address, "address", "", "where other nodes reach this one, IP or IP:PORT (default: this machine's address among the peers, or its only address; port 7443)")
 	cmd.Flags().StringSliceVar(&f.own, "node-address", nil, "this node's address towards the routers (the BGP next hop), one per IP family (default: --address, plus its interface's address of the other family if there is only one)")
 }
 
-func (f *nodeFlags) config(cmd *cobra.Command, home nodeHome) (nodefile.Config, error) {
+// config returns the node file of a new node. The environment and a node file in dir replace missing flags.
+func (f *nodeFlags) config(cmd *cobra.Command, home nodeHome, dir string) (nodefile.Config, error) {
+	in := formation.Input{Name: f.name, Address: f.address, NodeAddresses: f.own}.Or(formation.Environment())
+	if file, err := nodefile.Load(dir); err == nil && formation.Blank(dir) {
+		in = in.Or(formation.Input{Name: file.Name, Address: file.Address})
+		if file.SecretFile != "" && (in.Name != file.Name || cli.WithPort(in.Address) != file.Address) {
+			return nodefile.Config{}, cli.Usage(cmd, "the node file in %s has the name %s and the address %s: leave out --name and --address, or correct that file", dir, file.Name, file.Address)
+		}
+	}
+	f.name, f.address, f.own = in.Name, in.Address, in.NodeAddresses
 	if f.name == "" {
 		name, err := home.machineName()
 		if err != nil {
@@ -62,23 +72,41 @@ type initView struct {
 func newInitCommand(o *cli.Options, home nodeHome) *cobra.Command {
 	flags := &nodeFlags{}
 	var ttl time.Duration
+	var in formation.Input
 	cmd := &cobra.Command{
 		Use:   "init",
-		Short: "Create a new cluster with this machine as its first node",
-		Long: `Create a new cluster in the data directory: its certificate authority, the certificate
-and node file of this node, the initial state, and a token with which one more node can
-join. The command to join with is printed. If the directory has a node already, nothing
-changes; if a step fails, nothing is left behind.
+		Short: "Create a new cluster",
+		Long: `With --peers, run the same command on all machines, in any order or at once. They form one
+cluster when all of them have proved that they have the secret. The secret is never sent, and
+is worthless afterwards. With -f, the cluster starts with that configuration. Running the
+command again changes nothing. If peers are still missing after --timeout, the command says so
+and exits with 0, and "pharos serve" keeps waiting for them. Environment variables can replace
+the flags: PHAROS_PEERS, PHAROS_SECRET_FILE, PHAROS_CONFIG_FILE, PHAROS_NAME, PHAROS_ADDRESS
+and PHAROS_NODE_ADDRESS.
+
+Without --peers, this machine becomes the only node, and others can use "pharos join". If the
+directory has a node already, nothing changes; if a step fails, nothing is left behind.
 
 If the pharos service is already waiting, as it is after the package is installed, it
 starts the node automatically.`,
-		Example: `  pharos init
+		Example: `  pharos init --peers 10.0.1.2,10.0.2.2,10.0.3.2 --secret-file secret -f cluster.yaml
+  pharos init
   pharos init --name n1 --address 10.0.1.2`,
 		Args: cli.Args(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			config, err := flags.config(cmd, home)
+			in.Name, in.Address, in.NodeAddresses = flags.name, flags.address, flags.own
+			in = in.Or(formation.Environment())
+			file, _ := nodefile.Load(o.Dir)
+			if len(in.Peers) > 0 || in.SecretFile != "" || file.SecretFile != "" || formation.Pending(o.Dir, formation.Input{}) {
+				return form(o, cmd, in)
+			}
+			config, err := flags.config(cmd, home, o.Dir)
 			if err != nil {
 				return err
+			}
+			if in.ConfigFile != "" {
+				in.Name, in.Address, in.Peers = config.Name, config.Address, []string{config.Address}
+				return form(o, cmd, in)
 			}
 			held := placeHeld(o.Dir)
 			founded, err := home.found(cmd.Context(), o.Dir, config, ttl)
@@ -100,6 +128,9 @@ starts the node automatically.`,
 		},
 	}
 	flags.add(cmd)
+	cmd.Flags().StringSliceVar(&in.Peers, "peers", nil, "the addresses of all nodes, this one included: IP or IP:PORT, separated by commas")
+	cmd.Flags().StringVar(&in.SecretFile, "secret-file", "", "with --peers: a file with a secret of at least 16 bytes, the same on all nodes")
+	cmd.Flags().StringVarP(&in.ConfigFile, "file", "f", "", "the cluster's first configuration, or - for standard input")
 	cmd.Flags().DurationVar(&ttl, "token-ttl", time.Hour, "how long the join token is valid, 1s to 24h")
 	return cmd
 }
@@ -172,7 +203,7 @@ starts the node automatically.`,
 			if token == "" {
 				return cli.Usage(cmd, "--token is required: run \"pharos token create\" on a member to get one")
 			}
-			config, err := flags.config(cmd, home)
+			config, err := flags.config(cmd, home, o.Dir)
 			if err != nil {
 				return err
 			}

@@ -18,6 +18,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/setup"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/node/datadir"
+	"github.com/pharos-lb/pharos/node/formation"
 	"github.com/pharos-lb/pharos/node/nodefile"
 )
 
@@ -41,26 +42,21 @@ type nodeHome struct {
 // nodeFiles returns the nodeHome that works on the real files.
 func nodeFiles() nodeHome {
 	return nodeHome{
-		write: nodefile.Write,
+		write: writeNodeFile,
 		bootstrap: func(ctx context.Context, dir string, founded setup.Founded) error {
 			return datadir.Bootstrap(ctx, dir, founded.Token)
 		},
-		machineName:    machineName,
+		machineName:    nodefile.HostName,
 		machineAddress: nodefile.MainAddress,
 	}
 }
 
-// machineName returns the name of this machine without its domain.
-func machineName() (string, error) {
-	host, err := os.Hostname()
-	if err != nil {
-		return "", err
+// writeNodeFile creates the node file. One that vacant has accepted stays, if it describes the same node.
+func writeNodeFile(dir string, c nodefile.Config) error {
+	if file, err := nodefile.Load(dir); err == nil && file.Name == c.Name && file.Address == c.Address {
+		return nil
 	}
-	name, _, _ := strings.Cut(strings.ToLower(host), ".")
-	if name == "" || name == "localhost" {
-		return "", fmt.Errorf("the host name %q cannot be used as a node name", host)
-	}
-	return name, nil
+	return nodefile.Write(dir, c)
 }
 
 // newConfig creates the contents of a node file from the values of the flags. If own has no
@@ -104,8 +100,13 @@ func hasAddress(control string) error {
 // vacant returns an error if dir already has a node, complete or not.
 func vacant(dir string) error {
 	const advice = "nothing was changed; start that node with \"pharos serve\", or use another --dir"
-	_, err := nodefile.Load(dir)
+	if formation.Decided(dir) {
+		return fmt.Errorf("%s has begun to form a cluster: nothing was changed; continue with \"pharos init\", or empty the directory", dir)
+	}
+	file, err := nodefile.Load(dir)
 	switch {
+	case err == nil && file.SecretFile != "" && formation.Blank(dir):
+		// The machine was reinstalled with the files that formed the cluster.
 	case err == nil:
 		return fmt.Errorf("%s already has the files of a node: %s", dir, advice)
 	case !errors.Is(err, nodefile.ErrNoNode):

@@ -19,6 +19,7 @@ import (
 	"github.com/pharos-lb/pharos/lab/fault/agent"
 	"github.com/pharos-lb/pharos/node"
 	"github.com/pharos-lb/pharos/node/datadir"
+	"github.com/pharos-lb/pharos/node/formation"
 	"github.com/pharos-lb/pharos/node/handover"
 	"github.com/pharos-lb/pharos/node/logqueue"
 )
@@ -35,12 +36,17 @@ func newServeCommand(dir *string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run this machine's node",
-		Long: `Run the node that "pharos init" or "pharos join" made, in the foreground.
+		Long: `Run the node that "pharos init" or "pharos join" created, in the foreground.
 
 As a systemd service, it waits until "pharos init" or "pharos join" has created the node
 and the node's address is assigned to this machine; "systemctl status" shows what it is
 waiting for. Outside systemd, it fails immediately if either is missing, unless --wait
 is given.
+
+With an empty data directory, it forms a cluster as "pharos init --peers" does, if the node
+file has peers and secret_file, or if the environment has PHAROS_PEERS and PHAROS_SECRET_FILE.
+PHAROS_CONFIG_FILE, PHAROS_NAME, PHAROS_ADDRESS and PHAROS_NODE_ADDRESS stand for the other
+flags of that command. A node that is a member ignores all of these.
 
 SIGTERM or SIGINT withdraws the VIPs, lets in-flight requests and connections finish for
 up to the node file's drain_timeout, and stops. A second signal, at least one second
@@ -72,6 +78,7 @@ node, even in a container.`,
 			if !cmd.Flags().Changed("wait") {
 				wait = handover.Managed()
 			}
+			wait = wait || formation.Pending(*dir, formation.Environment())
 			if !wait && process.Predecessor() == nil {
 				if err := s.revertLeftover(ctx, *dir); err != nil {
 					return err
@@ -124,7 +131,7 @@ func (s *serving) awaitNode(ctx context.Context, dir string, signals <-chan os.S
 	}
 	go func() {
 		s.awaitRejoin(ctx, dir, tell)
-		ended <- datadir.Await(ctx, dir, tell)
+		ended <- datadir.Await(ctx, dir, formation.Environment(), tell)
 	}()
 	for {
 		select {

@@ -4,6 +4,8 @@ address: 10.0.1.2:7443
 gossip: 10.0.1.2:7946
 addresses: [10.0.1.2, "2001:db8:1::2"]
 peers: [10.0.2.2:7443, 10.0.3.2:7443]
+secret_file: /etc/pharos/secret
+config_file: /etc/pharos/cluster.yaml
 drain_timeout: 30s
 upgrade_timeout: 2h
 access_log: /var/log/pharos/access.log

@@ -1,0 +1,233 @@
+package formation
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/pharos-lb/pharos/cluster/security"
+	"github.com/pharos-lb/pharos/node/nodefile"
+	"github.com/pharos-lb/pharos/node/tasks"
+)
+
+const (
+	roundEvery = 500 * time.Millisecond // a peer that appears starts a round at once
+	// callsAtOnce limits the connections that strangers can hold open.
+	callsAtOnce = 4 * maxPeers
+)
+
+// hello is what a peer says about itself.
+type hello struct {
+	Name    string           `json:"name"`
+	Address netip.AddrPort   `json:"address"`
+	Peers   []netip.AddrPort `json:"peers"`
+	Config  string           `json:"config,omitempty"` // see Document.digest
+	CSR     []byte           `json:"csr"`
+}
+
+type request struct {
+	From         hello           `json:"from"`
+	WantDocument bool            `json:"want_document,omitempty"`
+	Grant        json.RawMessage `json:"grant,omitempty"` // from the founder: see security.Identity.Grant
+}
+
+type answer struct {
+	From     hello    `json:"from"`
+	Decided  bool     `json:"decided,omitempty"` // the founder has created the CA
+	Document Document `json:"document,omitzero"`
+	Error    string   `json:"error,omitempty"`
+}
+
+// peer is this node while it forms a cluster.
+type peer struct {
+	Settings
+	dir       string
+	key       key
+	tls       *tls.Config
+	applicant *security.Applicant
+	hello     hello
+	wake      chan struct{}
+	hadPort   bool
+
+	mu    sync.Mutex                // held while the directory changes
+	heard map[netip.AddrPort]string // the CSR of each peer that has called, which is new after each restart
+}
+
+// Form returns when the node in dir is a member, and can start. It calls report after each round of questions to the
+// other peers, and gives up if that returns an error. Of several processes with the same settings, the one that has the
+// control port takes part, and the others watch.
+func Form(ctx context.Context, dir string, s Settings, report func(Progress) error) error {
+	p, err := newPeer(dir, s)
+	if err != nil {
+		return err
+	}
+	// A process that only watched leaves the files to the one with the port: see Unfinished.
+	if err := p.run(ctx, report); err != nil || !p.hadPort {
+		return err
+	}
+	return clean(dir)
+}
+
+func newPeer(dir string, s Settings) (p *peer, err error) {
+	p = &peer{Settings: s, dir: dir, wake: make(chan struct{}, 1), heard: map[netip.AddrPort]string{}}
+	if p.key, err = newKey(s.Secret); err != nil {
+		return nil, err
+	}
+	if p.tls, err = serverTLS(); err != nil {
+		return nil, err
+	}
+	if p.applicant, err = security.NewApplicant(); err != nil {
+		return nil, err
+	}
+	p.hello = hello{Name: s.Name, Address: s.Address, Peers: s.Peers, CSR: p.applicant.CSR}
+	p.hello.Config, err = s.Document.digest()
+	return p, err
+}
+
+func (p *peer) run(ctx context.Context, report func(Progress) error) error {
+	for forming(p.dir) {
+		var listenErr error
+		if !p.hadPort {
+			var stop func()
+			if stop, listenErr = p.listen(); listenErr == nil {
+				p.hadPort = true
+				defer stop()
+				continue // the last process with the port may have finished
+			}
+			if errors.Is(listenErr, syscall.EADDRNOTAVAIL) {
+				return &missingError{"this machine to have the address " + p.Address.Addr().String(), fmt.Errorf("this machine does not have the address %s", p.Address.Addr())}
+			} else if !errors.Is(listenErr, syscall.EADDRINUSE) {
+				return listenErr
+			}
+		}
+		views := p.askAll(ctx)
+		progress := p.judge(views)
+		if p.hadPort && p.Address == p.founder() {
+			if err := p.found(ctx, views, &progress); err != nil {
+				return err
+			}
+		}
+		if !forming(p.dir) {
+			break
+		}
+		if err := ctx.Err(); err != nil {
+			return err // the round was cut short, and says nothing about the peers
+		}
+		if err := report(progress); err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+		case <-p.wake:
+		case <-time.After(roundEvery):
+		}
+	}
+	return nil
+}
+
+// listen answers the other peers until stop is called. stop lets the answers that are under way reach them.
+func (p *peer) listen() (stop func(), err error) {
+	listener, err := net.Listen("tcp", p.Address.String())
+	if err != nil {
+		return nil, err
+	}
+	var calls sync.WaitGroup
+	slots := make(chan struct{}, callsAtOnce)
+	calls.Go(func() {
+		for {
+			slots <- struct{}{}
+			conn, err := listener.Accept()
+			if errors.Is(err, net.ErrClosed) {
+				return
+			}
+			calls.Go(func() {
+				defer func() { <-slots }()
+				if err != nil {
+					time.Sleep(roundEvery) // out of descriptors
+					return
+				}
+				p.key.serve(conn, p.tls, p.handle)
+			})
+		}
+	})
+	return func() { _ = listener.Close(); calls.Wait() }, nil
+}
+
+// handle answers a peer that has proved the secret.
+func (p *peer) handle(req request) answer {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	a := answer{From: p.hello, Decided: Decided(p.dir)}
+	if p.conflictWith(req.From) != nil {
+		return a // the caller finds the same conflict
+	}
+	if p.heard[req.From.Address] != string(req.From.CSR) {
+		p.heard[req.From.Address] = string(req.From.CSR)
+		tasks.Notify(p.wake)
+	}
+	if req.WantDocument {
+		a.Document = p.Document
+	}
+	if req.Grant != nil {
+		if err := p.accept(req); err != nil {
+			a.Error = err.Error()
+		}
+		tasks.Notify(p.wake)
+	}
+	return a
+}
+
+// accept makes this node a member.
+func (p *peer) accept(req request) error {
+	if req.From.Address != p.founder() || !Blank(p.dir) {
+		return errors.New("this node did not ask for a certificate")
+	}
+	if err := p.writeNodeFile(); err != nil {
+		return err
+	}
+	return p.applicant.Accept(p.dir, p.Name, req.Grant)
+}
+
+// writeNodeFile writes the node file, unless the operator or an earlier attempt has.
+func (p *peer) writeNodeFile() error {
+	if _, err := nodefile.Load(p.dir); !errors.Is(err, nodefile.ErrNoNode) {
+		return err
+	}
+	if err := os.MkdirAll(p.dir, 0o700); err != nil {
+		return err
+	}
+	return nodefile.Write(p.dir, p.nodeFile())
+}
+
+// view is the result of asking one peer.
+type view struct {
+	answer
+	address netip.AddrPort
+	err     error
+}
+
+// askAll asks the other peers at the same time. A process that watches also asks the one that has this node's port.
+func (p *peer) askAll(ctx context.Context) []view {
+	peers := p.others()
+	if !p.hadPort {
+		peers = p.Peers
+	}
+	views := make([]view, len(peers))
+	var calls sync.WaitGroup
+	for i, address := range peers {
+		calls.Go(func() {
+			a, err := p.key.call(ctx, address, request{From: p.hello})
+			views[i] = view{answer: a, address: address, err: err}
+		})
+	}
+	calls.Wait()
+	return views
+}

@@ -1,0 +1,141 @@
+package formation
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// Progress is what a node has learned about its peers in one round.
+type Progress struct {
+	Ready     []netip.AddrPort // they wait with the same settings
+	Absent    []Obstacle       // they do not answer
+	Conflicts []Obstacle       // their settings differ, or they belong to a cluster
+	// Exists says that a peer is a member of a cluster which cannot take this node by the secret any more.
+	Exists bool
+}
+
+// Obstacle is the reason why a peer holds up the cluster.
+type Obstacle struct {
+	Peer netip.AddrPort
+	Err  error // its text continues a sentence that begins with the peer
+}
+
+// String implements fmt.Stringer.
+func (o Obstacle) String() string { return List([]netip.AddrPort{o.Peer}) + " " + o.Err.Error() }
+
+// Conflict returns the conflicts as an error with the remedy, or nil if there are none.
+func (p Progress) Conflict() error {
+	if len(p.Conflicts) == 0 {
+		return nil
+	}
+	for _, c := range p.Conflicts {
+		if _, member := errors.AsType[*memberError](c.Err); member {
+			return fmt.Errorf("%s, and the secret only works for a new cluster: run \"pharos token create\" there, and its \"pharos join\" command here; "+
+				"if this machine was a member before, run \"pharos member remove NAME\" there first", c)
+		}
+	}
+	return errors.New(joined(p.Conflicts))
+}
+
+// Awaited says what the node waits for.
+func (p Progress) Awaited() string {
+	switch {
+	case p.Exists:
+		return "pharos join: " + p.Conflict().Error()
+	case len(p.Conflicts) > 0:
+		return "its peers: " + p.Conflict().Error()
+	case len(p.Absent) > 0:
+		return "its peers: " + joined(p.Absent)
+	}
+	return "its peers to create the cluster"
+}
+
+func joined(obstacles []Obstacle) string {
+	texts := make([]string, len(obstacles))
+	for i, o := range obstacles {
+		texts[i] = o.String()
+	}
+	return strings.Join(texts, "; ")
+}
+
+// judge sorts the answers of a round.
+func (p *peer) judge(views []view) (progress Progress) {
+	// Once the founder has decided, some peers are members before the others.
+	decided := Decided(p.dir) || slices.ContainsFunc(views, func(v view) bool { return v.address == p.founder() && v.Decided })
+	for i, v := range views {
+		_, member := errors.AsType[*memberError](v.err)
+		var conflict error
+		switch {
+		case member && decided:
+			continue
+		case member:
+			conflict = v.err
+			progress.Exists = progress.Exists || v.address == p.founder() || p.Address == p.founder()
+		case v.address == p.Address:
+			if v.err != nil && !errors.Is(v.err, errSecret) && !errors.Is(v.err, syscall.ECONNREFUSED) {
+				progress.Conflicts = append(progress.Conflicts, Obstacle{v.address, errors.New("is this node's control port, and another program uses it")})
+			}
+			continue // otherwise, the service has the port, and is about to take over these settings
+		case errors.Is(v.err, errSecret):
+			conflict = errSecret
+		case v.err != nil:
+			progress.Absent = append(progress.Absent, Obstacle{v.address, absence(v.err)})
+			continue
+		default:
+			conflict = p.conflictOf(v, views[:i])
+		}
+		if conflict != nil {
+			progress.Conflicts = append(progress.Conflicts, Obstacle{v.address, conflict})
+		} else {
+			progress.Ready = append(progress.Ready, v.address)
+		}
+	}
+	return progress
+}
+
+// absence explains why a peer did not answer, without the ports of the connection, which change in each round.
+func absence(err error) error {
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		return errors.New(`does not run "pharos init" or "pharos serve" yet`)
+	}
+	for inner := err; inner != nil; inner = errors.Unwrap(inner) {
+		err = inner
+	}
+	return fmt.Errorf("does not answer (%w)", err)
+}
+
+// conflictOf compares a peer that has answered with this node, and with the peers before it.
+func (p *peer) conflictOf(v view, before []view) error {
+	if v.From.Address != v.address {
+		return fmt.Errorf("has the address %s according to its own settings: list each node once, by the address that it has itself", v.From.Address)
+	}
+	if err := p.conflictWith(v.From); err != nil {
+		return err
+	}
+	for _, other := range before {
+		if err := conflict(other.From, v.From); other.err == nil && p.conflictWith(other.From) == nil && err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *peer) conflictWith(other hello) error { return conflict(p.hello, other) }
+
+// conflict returns why b cannot form a cluster with a.
+func conflict(a, b hello) error {
+	own := List([]netip.AddrPort{a.Address})
+	switch {
+	case !slices.Equal(a.Peers, b.Peers):
+		return fmt.Errorf("has the peers %s, but %s has %s: give all nodes the same --peers", List(b.Peers), own, List(a.Peers))
+	case a.Name == b.Name && a.Address != b.Address:
+		return fmt.Errorf("has the name %s, and so has %s: give each node its own --name", b.Name, own)
+	case a.Config != b.Config && a.Config != "" && b.Config != "":
+		return fmt.Errorf("has another configuration than %s: give all nodes the same document, or give it to only one", own)
+	}
+	return nil
+}
