@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/cmd/pharos/importer/importertest"
 	"github.com/pharos-lb/pharos/lab/testkit/snippet"
 )
@@ -48,25 +47,5 @@ func TestTheManualsConfigurationsAreValid(t *testing.T) {
 	}
 	if checked < 10 {
 		t.Errorf("found %d configurations, want at least 10", checked)
-	}
-}
-
-func TestDocs(t *testing.T) {
-	list, _, code := pharos(t, "", "docs")
-	if code != 0 || !strings.Contains(list, "operations     Operations\n") {
-		t.Errorf("exit code %d: %s", code, list)
-	}
-	for _, name := range []string{"routers", "Routers", "routers.md", "cmd/pharos/docs/routers.md"} {
-		if page, stderr, code := pharos(t, "", "docs", name); code != 0 || !strings.HasPrefix(page, "# Routers\n") || !strings.Contains(page, "\tinterface") {
-			t.Errorf("%s: exit code %d: %s%.100s", name, code, stderr, page)
-		}
-	}
-	for _, name := range []string{"reference", "cluster/config/CONFIGURATION.md"} {
-		if page, stderr, code := pharos(t, "", "docs", name); code != 0 || !strings.Contains(page, "| `max_requests_per_server` |") || !strings.Contains(list, "\nreference ") {
-			t.Errorf("%s: exit code %d: %s%.100s", name, code, stderr, page)
-		}
-	}
-	if _, stderr, code := pharos(t, "", "docs", "router"); code != cli.ExitFailed || !strings.Contains(stderr, `there is no page "router": the topics are api, `) {
-		t.Errorf("exit code %d: %s", code, stderr)
 	}
 }

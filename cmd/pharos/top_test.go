@@ -3,8 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +14,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
+	"github.com/pharos-lb/pharos/cmd/pharos/cli/clitest"
 )
 
 func (c *control) TopClients(_ context.Context, r *pharosv1.TopClientsRequest) (*pharosv1.TopClientsResponse, error) {
@@ -47,32 +46,6 @@ func (c *control) Activity(_ context.Context, r *pharosv1.ActivityRequest) (*pha
 	return answer, nil
 }
 
-// pseudoTerminal returns both ends of a terminal of 80x24.
-func pseudoTerminal(t *testing.T) (user, program *os.File) {
-	t.Helper()
-	user, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = user.Close() })
-	fd := int(user.Fd())
-	number, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
-	if err == nil {
-		err = unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0)
-	}
-	if err == nil {
-		err = unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: 24, Col: 80})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	if program, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = program.Close() })
-	return user, program
-}
-
 func TestAFilterFindsClientsBeyondTheLimit(t *testing.T) {
 	dir, _ := founded(t)
 	stdout, stderr, code := pharos(t, "", "top", "--dir", dir, "--view", "clients", "--filter", "2001:", "--limit", "1")
@@ -96,7 +69,7 @@ func TestTheLiveViewOnATerminal(t *testing.T) {
 	t.Setenv("PHAROS_DIR", dir)
 	t.Setenv("TERM", "xterm-256color")
 	t.Setenv("NO_COLOR", "yes")
-	user, program := pseudoTerminal(t)
+	user, program := clitest.Terminal(t, 80, 24)
 	before, err := unix.IoctlGetTermios(int(program.Fd()), unix.TCGETS)
 	if err != nil {
 		t.Fatal(err)

@@ -13,10 +13,10 @@ PATH=$work:$PATH protoc --go_out=. --go_opt=module=$module --go-grpc_out=. --go-
 protoc --include_imports --include_source_info --descriptor_set_out=/dev/stdout $proto | $GO run ./cluster/api/rest/openapi >"$work/openapi.json"
 cp "$work/openapi.json" cluster/api/rest/openapi.json
 $GO run ./lab/presubmit/reference cluster/config cluster/config/everykey cluster/config/CONFIGURATION.md cluster/config/pharos.schema.json
-$GO run ./lab/presubmit/reference node/nodefile node/nodefile/testdata/example/pharos.yaml cmd/pharos/docs/node-file.md
+$GO run ./lab/presubmit/reference node/nodefile node/nodefile/testdata/example/pharos.yaml cmd/pharos/docs/node-file.md cmd/pharos/docs/node-file.json
 $GO generate ./proxy/xdp/...
 
-if [ "${1:-}" = --check ] && ! git diff --exit-code --stat -- cluster/api/pharosv1 cluster/api/rest cluster/config/CONFIGURATION.md cluster/config/pharos.schema.json cmd/pharos/docs/node-file.md proxy/xdp; then
+if [ "${1:-}" = --check ] && ! git diff --exit-code --stat -- cluster/api/pharosv1 cluster/api/rest cluster/config/CONFIGURATION.md cluster/config/pharos.schema.json cmd/pharos/docs/node-file.md cmd/pharos/docs/node-file.json proxy/xdp; then
 	echo "generated files differ from their source: commit what \`make generate\` wrote" >&2
 	exit 1
 fi

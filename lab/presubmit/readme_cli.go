@@ -17,6 +17,7 @@ var (
 // commandHelp has the subcommands and flags that a help text lists.
 type commandHelp struct {
 	subcommands []string
+	arguments   bool            // The command also takes other words than its subcommands.
 	flags       map[string]bool // The keys are "--name" and "-n". The value is true if the flag takes a value.
 }
 
@@ -30,6 +31,8 @@ func parseHelp(text string) commandHelp {
 			continue
 		}
 		switch {
+		case section == "Usage:":
+			h.arguments = h.arguments || line != strings.ToLower(line) // placeholders are in capitals
 		case strings.HasSuffix(section, "Commands:"):
 			if m := subcommandLine.FindStringSubmatch(line); m != nil {
 				h.subcommands = append(h.subcommands, m[1])
@@ -78,7 +81,7 @@ func checkPharos(args []string, help Help) ([]string, error) {
 			if takesValue && !inOne {
 				i++
 			}
-		case descending && len(known.subcommands) > 0:
+		case descending && len(known.subcommands) > 0 && (!known.arguments || slices.Contains(known.subcommands, arg)):
 			if !slices.Contains(known.subcommands, arg) {
 				// Flags can be checked only if the command is known.
 				return append(errs, fmt.Sprintf("pharos %shas no command %q", prefix(at), arg)), nil

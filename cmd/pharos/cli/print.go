@@ -54,7 +54,7 @@ func (o *Options) Show(cmd *cobra.Command, view any, table func(io.Writer)) erro
 	data := o.withStale(buffer.Bytes())
 	var err error
 	if o.Output == FormatYAML {
-		if data, err = yamlOfJSON(data); err != nil {
+		if data, err = YAMLOfJSON(data); err != nil {
 			return fmt.Errorf("print as yaml: %w", err)
 		}
 	}
@@ -145,8 +145,8 @@ func Map[From, To any](list []From, convert func(From) To) []To {
 	return converted
 }
 
-// yamlOfJSON writes a JSON document as YAML, with its keys in the same order.
-func yamlOfJSON(data []byte) ([]byte, error) {
+// YAMLOfJSON writes a JSON document as YAML, with its keys in the same order.
+func YAMLOfJSON(data []byte) ([]byte, error) {
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.UseNumber()
 	document, err := nextNode(decoder)

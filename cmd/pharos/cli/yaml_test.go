@@ -22,7 +22,7 @@ func TestAnyTextIsTheSameInYAMLAsInJSON(t *testing.T) {
 		if err != nil {
 			rt.Fatal(err)
 		}
-		document, err := yamlOfJSON(data)
+		document, err := YAMLOfJSON(data)
 		if err != nil {
 			rt.Fatal(err)
 		}
@@ -39,7 +39,7 @@ func TestAnyTextIsTheSameInYAMLAsInJSON(t *testing.T) {
 func TestTextThatYAML11WouldMisreadIsQuoted(t *testing.T) {
 	for _, text := range []string{"no", "On", "y", "65010:1", "1:30.5", "1_000", "0o17", "017", "0b1", "1e3", "2026-12-21", "2026-12-21T05:04:03Z", "=", "<<", "~", ""} {
 		quoted := strconv.Quote(text)
-		if got, err := yamlOfJSON([]byte(quoted)); err != nil || string(got) != quoted+"\n" {
+		if got, err := YAMLOfJSON([]byte(quoted)); err != nil || string(got) != quoted+"\n" {
 			t.Errorf("%s is written as %s, %v", quoted, got, err)
 		}
 	}

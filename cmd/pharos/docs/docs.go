@@ -7,3 +7,8 @@ import "embed"
 //
 //go:embed *.md
 var Pages embed.FS
+
+// NodeFileSchema describes the keys of the node file, in the form of config.JSONSchema. It is generated with node-file.md.
+//
+//go:embed node-file.json
+var NodeFileSchema string
