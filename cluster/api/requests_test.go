@@ -21,7 +21,7 @@ func TestAllNodesExplainARequest(t *testing.T) {
 	if m := compared.GetMoves()[0]; m.GetRequests() != 4 || m.GetPath() != "/" || !m.GetBelow() {
 		t.Errorf("both nodes' requests together are %v", m)
 	}
-	if _, err := ann.CompareRequests(t.Context(), &pharosv1.CompareRequestsRequest{Document: []byte("listeners: [{name: x}]\n")}); err == nil || !strings.Contains(err.Error(), "fault(s)") {
+	if _, err := ann.CompareRequests(t.Context(), &pharosv1.CompareRequestsRequest{Document: []byte("listeners: [{name: x}]\n")}); err == nil || !strings.Contains(err.Error(), "error(s)") {
 		t.Errorf("a document with faults: %v", err)
 	}
 }

@@ -183,6 +183,7 @@ func TestGoldens(t *testing.T) {
 		{name: "diff-faults", args: "diff -f -", stdin: "fault\n"},
 		{name: "check", args: "check -f -", stdin: checked},
 		{name: "check-json", args: "check -f - -o json", stdin: checked},
+		{name: "check-warning", args: "check -f - -o json", stdin: "vips: [{name: web, addresses: [198.51.100.1]}]\n"},
 		{name: "check-faults", args: "check -f -", stdin: "pools:\n  - name: app\n    balance: fastest\n    servers: [{name: b1}]\n"},
 		{name: "check-faults-json", args: "check -f - -o json", stdin: "pools: [{name: app, balance: fastest}]\n"},
 		{name: "check-empty", args: "check -f -"},

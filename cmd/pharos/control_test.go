@@ -154,7 +154,7 @@ func (c *control) Apply(_ context.Context, r *pharosv1.ApplyRequest) (*pharosv1.
 		if r.GetFile() == "" { // The document comes from Set.
 			faults[0].Line, faults[1].Line = 0, 0
 		}
-		st, err := status.New(codes.InvalidArgument, "the configuration has 2 fault(s); nothing was changed").WithDetails(&pharosv1.Faults{Faults: faults})
+		st, err := status.New(codes.InvalidArgument, "the configuration has 2 error(s); nothing was changed").WithDetails(&pharosv1.Faults{Faults: faults})
 		if err != nil {
 			return nil, err
 		}

@@ -13,7 +13,7 @@ func TestTokenKeysByPlainHTTPNeedASetting(t *testing.T) {
 	config := func(jwt string) config.Config {
 		t.Helper()
 		c, err := config.ParseWith(nil, "cluster.yaml", fmt.Appendf(nil, `
-vips: [{name: web, addresses: [198.51.100.1]}]
+vips: [{name: web, addresses: [198.51.100.1], mode: arp}]
 listeners: [{name: web, vip: web, port: 80, protocol: http, routes: [{name: api, respond: {status: 200}, auth: {jwt: {%s}}}]}]`, jwt))
 		if err != nil {
 			t.Fatal(err)

@@ -70,7 +70,7 @@ func Invalid(fieldErrs diag.FieldErrors) error {
 			File: f.File, Line: int32(f.Line), Column: int32(f.Column), Path: f.Path, Message: f.Message,
 		})
 	}
-	return WithDetail(codes.InvalidArgument, detail, "the configuration has %d fault(s); nothing was changed", len(fieldErrs))
+	return WithDetail(codes.InvalidArgument, detail, "the configuration has %d error(s); nothing was changed", len(fieldErrs))
 }
 
 // Refused maps the state machine's refusals to statuses. It returns nil for nil.

@@ -84,7 +84,8 @@ func (s *Service) apply(ctx context.Context, request *pharosv1.ApplyRequest, pre
 	if request.GetDryRun() {
 		config = redact.WithoutGuesses(ctx, config, present.Config)
 	}
-	response := &pharosv1.ApplyResponse{Version: present.Version, Changes: view.Changes(present.Config, config), Warnings: advice.For(config)}
+	response := &pharosv1.ApplyResponse{Version: present.Version, Changes: view.Changes(present.Config, config)}
+	response.Warnings = advice.ForChange(present.Config, config, s.Peers.NodeNames(state))
 	if request.GetDryRun() {
 		if err := s.Preparer.CheckBase(state, config, request.Base, request.GetDocument(), request.GetForce()); err != nil {
 			return nil, err

@@ -545,7 +545,8 @@ type BeginTrialResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Trial         *Trial                 `protobuf:"bytes,1,opt,name=trial,proto3" json:"trial,omitempty"`
 	Changes       []*Change              `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"`
-	Nodes         []*NodeApplied         `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"` // that take part
+	Nodes         []*NodeApplied         `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`       // that take part
+	Warnings      []string               `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"` // settings that are valid, but probably a mistake
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -597,6 +598,13 @@ func (x *BeginTrialResponse) GetChanges() []*Change {
 func (x *BeginTrialResponse) GetNodes() []*NodeApplied {
 	if x != nil {
 		return x.Nodes
+	}
+	return nil
+}
+
+func (x *BeginTrialResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -13203,11 +13211,12 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x06canary\x18\f \x01(\bR\x06canary\x12\x12\n" +
 	"\x04node\x18\r \x01(\tR\x04nodeB\a\n" +
 	"\x05_baseB\r\n" +
-	"\v_of_version\"\x97\x01\n" +
+	"\v_of_version\"\xb3\x01\n" +
 	"\x12BeginTrialResponse\x12&\n" +
 	"\x05trial\x18\x01 \x01(\v2\x10.pharos.v1.TrialR\x05trial\x12+\n" +
 	"\achanges\x18\x02 \x03(\v2\x11.pharos.v1.ChangeR\achanges\x12,\n" +
-	"\x05nodes\x18\x03 \x03(\v2\x16.pharos.v1.NodeAppliedR\x05nodes\"5\n" +
+	"\x05nodes\x18\x03 \x03(\v2\x16.pharos.v1.NodeAppliedR\x05nodes\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"5\n" +
 	"\x0fEndTrialRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04keep\x18\x02 \x01(\bR\x04keep\":\n" +

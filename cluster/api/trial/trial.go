@@ -27,6 +27,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/canary"
 	"github.com/pharos-lb/pharos/cluster/compat"
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/config/advice"
 	"github.com/pharos-lb/pharos/cluster/config/diff"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
@@ -91,6 +92,7 @@ func (s *Service) BeginTrial(ctx context.Context, request *pharosv1.BeginTrialRe
 		return nil, err
 	}
 	response = &pharosv1.BeginTrialResponse{Changes: view.Changes(state.Snapshot.Config, state.Renewed(config))}
+	response.Warnings = advice.ForChange(state.Snapshot.Config, config, s.Peers.NodeNames(state))
 	if request.GetDryRun() {
 		response.Trial = &pharosv1.Trial{Version: state.Snapshot.Version + 1, Canary: on}
 		return response, nil

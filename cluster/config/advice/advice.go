@@ -14,7 +14,11 @@ import (
 )
 
 // For lists what is valid in a configuration, but probably a mistake.
-func For(c config.Config) (all []string) {
+func For(c config.Config) []string { return ForChange(config.Config{}, c, nil) }
+
+// ForChange is like For, in a cluster that has the configuration present and these members.
+func ForChange(present, c config.Config, members []string) []string {
+	all := unannounced(present, c, members)
 	for path := range PlainKeys(c) {
 		all = append(all, path+" "+plainKeysProblem)
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 func TestAdviceAboutOrderedCertificates(t *testing.T) {
-	const rest = `vips: [{name: web, addresses: [192.0.2.1]}]
+	const rest = `vips: [{name: web, addresses: [192.0.2.1], mode: arp}]
 pools: [{name: app, servers: [{name: b1, address: "192.0.2.9:80"}]}]
 certificates: [{name: shop, acme: {domains: [shop.example.com, "*.shop.example.com"], terms_agreed: true, challenge: dns-01}}]
 `

@@ -111,7 +111,7 @@ func (f *Flags) waitLimit(o *cli.Options) *durationpb.Duration {
 
 func (f *Flags) show(o *cli.Options, cmd *cobra.Command, view Result) error {
 	view.DryRun = f.dryRun
-	printWarnings(cmd, view)
+	PrintWarnings(cmd, view.Warnings)
 	if err := o.Show(cmd, view, func(w io.Writer) { applyTable(w, view) }); err != nil {
 		return err
 	}

@@ -50,11 +50,12 @@ func Removed(w io.Writer, changes []views.Change, removes string) {
 // WarnAbout prints what the cluster or this command finds strange in a document.
 func WarnAbout(cmd *cobra.Command, request *pharosv1.ApplyRequest, view Result) {
 	warnCut(cmd, request, view.Changes)
-	printWarnings(cmd, view)
+	PrintWarnings(cmd, view.Warnings)
 }
 
-func printWarnings(cmd *cobra.Command, view Result) {
-	for _, text := range view.Warnings {
+// PrintWarnings prints warnings about a configuration to standard error.
+func PrintWarnings(cmd *cobra.Command, warnings []string) {
+	for _, text := range warnings {
 		fmt.Fprintf(cmd.ErrOrStderr(), "pharos: warning: %s\n", text)
 	}
 }

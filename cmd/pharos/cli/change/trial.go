@@ -64,9 +64,9 @@ func (f *trialFlags) try(ctx context.Context, o *cli.Options, cmd *cobra.Command
 	if err != nil {
 		return err
 	}
-	v := ResultOf(&pharosv1.ApplyResponse{Changes: answer.GetChanges(), Nodes: answer.GetNodes()})
+	v := ResultOf(&pharosv1.ApplyResponse{Changes: answer.GetChanges(), Nodes: answer.GetNodes(), Warnings: answer.GetWarnings()})
 	v.DryRun, v.Trial = request.GetDryRun(), views.TrialOf(answer.GetTrial())
-	warnCut(cmd, apply, v.Changes)
+	WarnAbout(cmd, apply, v)
 	if !request.GetDryRun() && request.GetCanary() && wait {
 		if o.AsTable() {
 			fmt.Fprintln(cmd.ErrOrStderr(), v.Trial.Sentence()+".")

@@ -10,7 +10,9 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/client"
 	"github.com/pharos-lb/pharos/cluster/api/configdoc"
+	"github.com/pharos-lb/pharos/cluster/config/advice"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
+	"github.com/pharos-lb/pharos/cmd/pharos/cli/change"
 	"github.com/pharos-lb/pharos/node/memory"
 	"github.com/pharos-lb/pharos/node/plan"
 )
@@ -20,6 +22,8 @@ type checkView struct {
 	Faults []fieldErrorView `json:"faults"`
 	// Sealed names the objects whose secrets could not be checked, since they are sealed.
 	Sealed []string `json:"sealed,omitempty"`
+	// Warnings are about what is valid, but probably a mistake.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 type fieldErrorView struct {
@@ -30,7 +34,7 @@ type fieldErrorView struct {
 	Message string `json:"message"`
 }
 
-// errInvalid ends a check whose faults have already been printed.
+// errInvalid ends a check whose errors have already been printed.
 var errInvalid = errors.New("")
 
 func newCheckCommand(o *cli.Options) *cobra.Command {
@@ -56,9 +60,10 @@ those in the output of "pharos get -o yaml". Use apply --dry-run to check them.`
 			}
 			found := configdoc.Check(name, document, from.allowEmpty, plan.Refusals)
 			if o.AsTable() && len(found.FieldErrors) > 0 {
-				return &client.Error{Message: fmt.Sprintf("the document has %d fault(s)", len(found.FieldErrors)), FieldErrors: found.FieldErrors}
+				return &client.Error{Message: fmt.Sprintf("the document has %d error(s)", len(found.FieldErrors)), FieldErrors: found.FieldErrors}
 			}
-			view := checkView{Valid: len(found.FieldErrors) == 0, Faults: []fieldErrorView{}, Sealed: found.Sealed}
+			view := checkView{Valid: len(found.FieldErrors) == 0, Faults: []fieldErrorView{}, Sealed: found.Sealed, Warnings: advice.For(found.Config)}
+			change.PrintWarnings(cmd, view.Warnings)
 			for _, f := range found.FieldErrors {
 				view.Faults = append(view.Faults, fieldErrorView(f))
 			}
