@@ -3,8 +3,10 @@ package endtoend
 import (
 	"fmt"
 	"net/http"
+	"os"
 	"regexp"
 	"strings"
+	"testing"
 
 	"github.com/pharos-lb/pharos/lab/testkit/snippet"
 )
@@ -14,14 +16,23 @@ import (
 // shortPEM finds where a page has left a certificate or a key out.
 var shortPEM = regexp.MustCompile(`( +)-----BEGIN (CERTIFICATE|PRIVATE KEY)-----\n +…\n +-----END [A-Z ]+-----\n`)
 
+// withPEM fills in the certificates and keys of an example from files.
+func withPEM(t *testing.T, example, certificate, key string) string {
+	t.Helper()
+	return shortPEM.ReplaceAllStringFunc(example, func(block string) string {
+		part := shortPEM.FindStringSubmatch(block)
+		pem, err := os.ReadFile(map[string]string{"CERTIFICATE": certificate, "PRIVATE KEY": key}[part[2]])
+		if err != nil {
+			t.Fatal(err)
+		}
+		return part[1] + strings.ReplaceAll(strings.TrimSpace(string(pem)), "\n", "\n"+part[1]) + "\n"
+	})
+}
+
 // applies has all nodes run an example, merged into the VIPs and neighbors of install.md unless it is a whole document.
 func (r *reader) applies(document string) {
 	r.t.Helper()
-	r.put("example.yaml", snippet.Merge(r.t, shortPEM.ReplaceAllStringFunc(document, func(block string) string {
-		part := shortPEM.FindStringSubmatch(block)
-		pem := r.read(map[string]string{"CERTIFICATE": certificateFile, "PRIVATE KEY": keyFile}[part[2]])
-		return part[1] + strings.ReplaceAll(strings.TrimSpace(pem), "\n", "\n"+part[1]) + "\n"
-	})))
+	r.put("example.yaml", snippet.Merge(r.t, withPEM(r.t, document, certificateFile, keyFile)))
 	r.does("n1", "pharos apply --wait --wait-timeout 1m -f example.yaml")
 }
 

@@ -47,7 +47,7 @@ func (r *reader) keepsServersInATable() {
 	r.answer("n1", "pharos registry accept", "y")
 	r.sees("n1", "pharos server list >servers; ! grep 10.0.22.2 servers")
 
-	// The documents that follow have no neighbors, so the router gets a route by hand.
+	// The chapters that follow are not about BGP. With this route, they pass even while a session restarts.
 	r.does("tor1", "ip route add 198.51.100.0/24 via "+hop1)
 	r.applies(strings.Replace(r.document("mode: source"), "  - name: payments\n", "  - name: payments\n    health_check: {http: /healthz}\n", 1))
 	r.insertsDrawTraffic("with the trigger")
