@@ -127,7 +127,8 @@ func (r *reader) forwardsInTheKernel() {
 
 	r.enter("b1", "ip address add")
 	decap := r.leave("b1", r.command("pharos decap --from"))
-	r.applies(strings.Replace(nat, "mode: nat", "mode: tunnel", 1))
+	// A tunnel needs no server for each family, and the lab's server has only IPv4.
+	r.applies(strings.Replace(regexp.MustCompile(`.*mx1-v6.*\n`).ReplaceAllString(nat, ""), "mode: nat", "mode: tunnel", 1))
 	r.asks("http://mail.example.com:25/", "from 10.0.31.2")
 	decap.interrupt("")
 	r.does("b1", "ip address del 198.51.100.1/32 dev lo")
