@@ -12,19 +12,18 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/variable"
 )
 
-// AccessLog sets the content of the access log. The access_log keys of each node file set its destination. A
-// listener's access_log turns it on or off for that listener.
+// AccessLog sets the format and the fields of the access log. Its destination is set by the access_log keys of each node
+// file, and a listener's access_log turns it on or off for that listener.
 type AccessLog struct {
-	// Format says how a line is written. With json, it is an object. With combined, it is as Apache and nginx
-	// write it, for programs that read their logs. Any other text is a template of your own, such as
-	// "${client.address} ${status} ${total_ms}", which may have each field below and each variable of routes. With
-	// combined and templates, an empty value is written as -, and quotes, backslashes and all characters but
-	// printable ASCII are written as \x22.
+	// Format is the log format. With json, each line is a JSON object. With combined, it is the combined log format of
+	// Apache and nginx. Any other string is a custom template, such as "${client.address} ${status} ${total_ms}", which can
+	// use each value of `fields` and each variable of routes. With combined and templates, an empty value is written as -,
+	// and quotes, backslashes and all characters but printable ASCII are escaped, as in \x22.
 	Format string `json:"format" default:"json" max:"4096"`
-	// Fields are the fields of a JSON line, in this order. Absent: all but the last three.
+	// Fields are the fields of a JSON line, in this order. Default: all except request, time.local and time.unix.
 	Fields []LogField `json:"fields" words:"none time listener client proxied_by protocol tls user method host target agent status route pool server tries bytes_in bytes_out wait_ms connect_ms first_ms total_ms why detail fields request time.local time.unix" max:"32"`
-	// Add defines extra fields for a JSON line, with names that you choose. Their texts may have the same
-	// variables as a template, and ${fields.NAME} for a field of a route's log_fields. An empty field is left out.
+	// Add defines custom fields for a JSON line, by name. Their values can use the same variables as a template, and
+	// ${fields.NAME} for one of a route's log_fields. An empty field is omitted.
 	Add map[string]string `json:"add" keys:"log_key" max:"32"`
 }
 
@@ -39,19 +38,19 @@ type LogField string
 
 // The fields.
 const (
-	LogTime      LogField = "time"       // when it ended, in UTC: 2026-12-22T01:02:03.456Z
+	LogTime      LogField = "time"       // when the request or connection ended, in UTC: 2026-12-22T01:02:03.456Z
 	LogListener  LogField = "listener"   // the listener's name
 	LogClient    LogField = "client"     // the client's address and port, as a trusted proxy reports it
 	LogProxiedBy LogField = "proxied_by" // the address of that proxy
 	LogProtocol  LogField = "protocol"   // HTTP/1.0, HTTP/1.1, HTTP/2.0, tcp, tls or udp
 	LogTLS       LogField = "tls"        // true if the client connected with TLS
-	LogUser      LogField = "user"       // the user that the route's auth identified
+	LogUser      LogField = "user"       // the user that auth authenticated
 	LogMethod    LogField = "method"     // the request's method
 	LogHost      LogField = "host"       // the requested host; as a variable, it is in lower case and without the port
 	LogTarget    LogField = "target"     // path and query, as the client sent them
-	LogAgent     LogField = "agent"      // User-Agent, its first 256 bytes
+	LogAgent     LogField = "agent"      // the first 256 bytes of User-Agent
 	LogStatus    LogField = "status"     // the response's status; in a template, 499 if the client left before the response, and 000 if there was no response for another reason
-	LogRoute     LogField = "route"      // the route that took the request
+	LogRoute     LogField = "route"      // the route that matched
 	LogPool      LogField = "pool"       // the pool's name
 	LogServer    LogField = "server"     // the last server that was tried
 	LogTries     LogField = "tries"      // how many servers were tried, if it was more than one
@@ -59,14 +58,14 @@ const (
 	LogBytesOut  LogField = "bytes_out"  // length of the response's body, or the number of bytes that the client received
 	LogWait      LogField = "wait_ms"    // time until the pool admitted the request; all durations here are in milliseconds
 	LogConnect   LogField = "connect_ms" // time until the request was sent to a server
-	LogFirst     LogField = "first_ms"   // time until the response began
+	LogFirst     LogField = "first_ms"   // time to the first byte of the response
 	LogTotal     LogField = "total_ms"   // total time
-	LogWhy       LogField = "why"        // why it did not end normally: a reason that "pharos docs reasons" explains
+	LogWhy       LogField = "why"        // why it did not end normally: a reason code that "pharos docs reasons" explains
 	LogDetail    LogField = "detail"     // details of that reason
 	LogFields    LogField = "fields"     // the route's log_fields
-	LogRequest   LogField = "request"    // GET /cart?id=7 HTTP/1.1
+	LogRequest   LogField = "request"    // the request line: GET /cart?id=7 HTTP/1.1
 	LogTimeLocal LogField = "time.local" // when it ended, as Apache and nginx write it: 22/Dec/2026:02:02:03 +0100
-	LogTimeUnix  LogField = "time.unix"  // the same in seconds: 1797901323.456
+	LogTimeUnix  LogField = "time.unix"  // when it ended, as Unix time in seconds: 1797901323.456
 
 	logNone LogField = "none" // must be the only entry: lines have only the fields of add
 )

@@ -9,49 +9,47 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/diag"
 )
 
-// ACME is how the cluster gets a certificate from an authority (RFC 8555). One node orders it, any node
-// answers when the authority checks the domains, and all nodes serve the new certificate at once.
+// ACME obtains and renews a certificate automatically from a CA such as Let's Encrypt (RFC 8555). One node orders it,
+// any node answers the CA's challenge, and all nodes serve the new certificate at once.
 type ACME struct {
-	// Domains are the names in the certificate. A wildcard such as *.example.com needs challenge dns-01.
+	// Domains are the domain names in the certificate. A wildcard such as *.example.com needs the dns-01 challenge.
 	Domains []string `json:"domains" required:"true" format:"acme_domain" least:"name at least one domain" max:"100"`
-	// TermsAgreed says that you agree to the authority's terms of service.
+	// TermsAgreed confirms that you agree to the CA's terms of service.
 	TermsAgreed bool   `json:"terms_agreed"`
-	Email       string `json:"email" format:"email"` // where the authority can reach you; absent: no address is sent
-	// Directory is the address of the authority's directory.
+	Email       string `json:"email" format:"email"` // the contact address for the CA; default: none is sent
+	// Directory is the CA's ACME directory URL, such as that of a staging environment or a private CA.
 	Directory string `json:"directory" default:"https://acme-v02.api.letsencrypt.org/directory" format:"https_url"`
-	// CA are certificates in PEM that the authority's own server is verified with. Absent: those of
-	// the nodes' system.
+	// CA has the CA certificates, in PEM, that verify the ACME server itself. Default: the system's trust store.
 	CA      string       `json:"ca" format:"certificates" max:"1048576"`
-	Account *ACMEAccount `json:"account"` // for authorities that ask for an account outside of ACME
-	// Challenge is how the authority checks that the domains are yours. With http-01, it asks port 80
-	// of each domain. With tls-alpn-01, it asks port 443, where a listener of https, or of tcp with tls,
-	// must have the certificate. With dns-01, it looks up a TXT record. Absent: tls-alpn-01 where such a
-	// listener has port 443, else http-01.
+	Account *ACMEAccount `json:"account"` // external account binding (EAB), for CAs that require it
+	// Challenge is how the CA validates the domains. With http-01, it connects to port 80 of each domain. With tls-alpn-01,
+	// it connects to port 443, where an HTTPS listener, or a TCP listener with tls, must have the certificate. With dns-01,
+	// it looks up a TXT record. Default: tls-alpn-01 if such a listener has port 443, otherwise http-01.
 	Challenge Challenge `json:"challenge" words:"http-01 tls-alpn-01 dns-01"`
-	// DNS is the name server that receives the records of dns-01. Absent: the program of acme_dns in the node file.
+	// DNS is the name server that receives the TXT records of dns-01. Default: the acme_dns program of the node file.
 	DNS     *ACMEDNS    `json:"dns"`
-	KeyType ACMEKeyType `json:"key_type" default:"p256" words:"p256 p384 rsa2048 rsa4096"`
-	// RenewBefore is how long before its expiry the certificate is renewed, if the CA does not say when
-	// (RFC 9773). Default: a third of its lifetime.
+	KeyType ACMEKeyType `json:"key_type" default:"p256" words:"p256 p384 rsa2048 rsa4096"` // the type of the certificate's private key: ECDSA (p256, p384) or RSA
+	// RenewBefore is how long before it expires the certificate is renewed, unless the CA suggests a time (ARI, RFC 9773).
+	// Default: a third of its lifetime.
 	RenewBefore time.Duration `json:"renew_before" range:"1h..8760h"`
 }
 
-// ACMEAccount binds the cluster's account to one that you have with the authority (RFC 8555 7.3.4). The cluster has one
-// account with each authority, so the first binding stays.
+// ACMEAccount is an external account binding (EAB, RFC 8555 7.3.4): it links the cluster's ACME account to an account
+// that you have with the CA. The cluster has one account for each CA, so the first binding stays.
 type ACMEAccount struct {
-	ID   string `json:"id" required:"true" format:"token" max:"1024"`
-	HMAC Secret `json:"hmac" required:"true" max:"4096"` // the key in base64url, as the authority shows it, or sealed
+	ID   string `json:"id" required:"true" format:"token" max:"1024"` // the EAB key ID (kid) from the CA
+	HMAC Secret `json:"hmac" required:"true" max:"4096"`              // the EAB HMAC key in base64url, as the CA shows it
 }
 
 // ACMEDNS is a name server that accepts dynamic updates of a zone (RFC 2136).
 type ACMEDNS struct {
-	Server Endpoint `json:"server" required:"true" format:"name_server"` // address, with the port unless that is 53
-	Zone   string   `json:"zone" format:"host"`                          // absent: the server is asked which zone has a domain
-	// Key is the name of the key that signs the changes (TSIG, RFC 8945). Absent: they are not signed.
+	Server Endpoint `json:"server" required:"true" format:"name_server"` // the name server's IP address, with the port unless that is 53
+	Zone   string   `json:"zone" format:"host"`                          // the DNS zone to update; default: the server is asked which zone has the domain
+	// Key is the name of the TSIG key that signs the updates (RFC 8945). Default: updates are not signed.
 	Key       string        `json:"key" format:"tsig_name"`
-	Algorithm TSIGAlgorithm `json:"algorithm" default:"hmac-sha256" words:"hmac-sha1 hmac-sha224 hmac-sha256 hmac-sha384 hmac-sha512"`
-	Secret    Secret        `json:"secret" max:"1024"` // the key in base64, or sealed
-	// Wait is how long the zone's other name servers may need to get a change.
+	Algorithm TSIGAlgorithm `json:"algorithm" default:"hmac-sha256" words:"hmac-sha1 hmac-sha224 hmac-sha256 hmac-sha384 hmac-sha512"` // the algorithm of the TSIG key
+	Secret    Secret        `json:"secret" max:"1024"`                                                                                 // the TSIG key, in base64
+	// Wait is the propagation delay: how long the zone's other name servers may need to get an update.
 	Wait time.Duration `json:"wait" default:"5s" range:"100ms..1h"`
 }
 

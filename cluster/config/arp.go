@@ -16,31 +16,31 @@ const (
 	TakeoverLastResort Takeover = "last-resort" // a node answers for the VIP if it sees no other machine answer for it
 )
 
-// ARP is how the nodes decide which one of them answers for a VIP.
+// ARP configures ARP mode, in which one node at a time holds the VIP, as with keepalived and VRRP. After a failover, the
+// new node announces the VIP by gratuitous ARP, or for IPv6 by unsolicited neighbor advertisements.
 type ARP struct {
-	// Interface is the interface on which each node answers for the VIP. Absent: on each node, the interface with
-	// the subnet that the address is in.
+	// Interface is the network interface on which each node answers for the VIP. Default: on each node, the interface whose
+	// subnet contains the address.
 	Interface string `json:"interface" format:"interface"`
 	// Priority decides which node gets the VIP: the highest priority wins. Among nodes of equal priority, the VIPs
 	// are spread out.
 	Priority int       `json:"priority" default:"100" range:"1..254"`
-	Nodes    []ARPNode `json:"nodes" max:"1000"` // overrides for individual nodes
-	// Preempt moves the VIP to its preferred node when that node is back. This is the node with the highest
-	// priority or, among equal ones, the node to which the VIP is assigned. Each such move breaks open
-	// connections.
+	Nodes    []ARPNode `json:"nodes" max:"1000"` // the interface or priority of individual nodes
+	// Preempt moves the VIP back to its preferred node when that node recovers (failback). This is the node with the highest
+	// priority or, among equal ones, the node to which the VIP is assigned. Each move breaks open connections.
 	Preempt *bool `json:"preempt" default:"true"`
 	// PreemptDelay is how long the preferred node must have been back before the VIP moves.
 	PreemptDelay *time.Duration `json:"preempt_delay" default:"10s" range:"0s..1h"`
-	Takeover     Takeover       `json:"takeover" default:"last-resort" words:"strict last-resort"`
-	// Lease is how long an unreachable node keeps the VIP. Under 250ms a busy node may lose it.
+	Takeover     Takeover       `json:"takeover" default:"last-resort" words:"strict last-resort"` // what happens to the VIP while there is no quorum, so that no node can get the lease; strict prevents split brain
+	// Lease is how long an unreachable node keeps the VIP before another takes over. Below 250ms, a busy node may lose it.
 	Lease time.Duration `json:"lease" default:"250ms" range:"100ms..2s"`
 }
 
 // ARPNode overrides the ARP settings for one node.
 type ARPNode struct {
-	Name      string `json:"name" required:"true" format:"name"`
-	Interface string `json:"interface" format:"interface"` // absent: the same as on the other nodes
-	Priority  int    `json:"priority" range:"1..254"`      // absent: the same as on the other nodes
+	Name      string `json:"name" required:"true" format:"name"` // the node's name
+	Interface string `json:"interface" format:"interface"`       // the network interface on this node; default: arp.interface
+	Priority  int    `json:"priority" range:"1..254"`            // the priority of this node; default: arp.priority
 }
 
 // On returns the interface and the priority that apply on one node. iface is empty for the

@@ -13,63 +13,65 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/schema"
 )
 
-// Auth admits only authenticated requests, and passes the user's name to the server and the access log. It has
-// one of Basic, JWT, Forward and Certificate. A route's auth replaces the listener's. The header fields that any auth of a listener
-// fills (user_header, forward.headers, forward.server_headers and jwt.claim_headers) are removed from all its requests before routing, except for
-// Authorization, Cookie and the fields that Pharos itself writes.
+// Auth requires authentication, and passes the user's name to the server and the access log. Set one of `basic`, `jwt`,
+// `forward` and `certificate`. A route's auth replaces the listener's. The headers that any auth of a listener sets
+// (user_header, forward.headers, forward.server_headers and jwt.claim_headers) are removed from all its requests before
+// routing, except for Authorization, Cookie and the headers that Pharos itself writes.
 type Auth struct {
 	Enabled     *bool            `json:"enabled" default:"true"` // false on a route turns off the listener's auth for that route
-	Basic       *BasicAuth       `json:"basic"`
-	JWT         *JWTAuth         `json:"jwt"`
-	Forward     *ForwardAuth     `json:"forward"`
-	Certificate *CertificateAuth `json:"certificate"`
-	// UserHeader is the header field that names the user to the server. What a client sends in it
-	// never reaches the server. With forward, it comes from the answer.
+	Basic       *BasicAuth       `json:"basic"`                  // HTTP basic authentication, with htpasswd entries
+	JWT         *JWTAuth         `json:"jwt"`                    // validation of JWT bearer tokens, such as those of OAuth 2 and OpenID Connect (OIDC)
+	Forward     *ForwardAuth     `json:"forward"`                // forward authentication by an external service, as for single sign-on (SSO)
+	Certificate *CertificateAuth `json:"certificate"`            // authentication by client certificate (mTLS)
+	// UserHeader is the header that tells the server the user's name. A client's own value never reaches the server. With
+	// `forward`, the value comes from the authentication server's response.
 	UserHeader string `json:"user_header" default:"X-Forwarded-User" format:"header"`
 }
 
-// BasicAuth asks for a name and a password (RFC 7617). Both go over the network in clear text
-// unless the listener is https.
+// BasicAuth is HTTP basic authentication (RFC 7617). The user name and password are sent in plain text unless the
+// listener uses HTTPS.
 type BasicAuth struct {
 	Realm string `json:"realm" default:"restricted" format:"header_value" max:"200"` // the name that browsers show in the login dialog
-	// Users are lines as `htpasswd -nB` writes them, with bcrypt, apr1, SHA-256 or SHA-512. The cluster seals the hashes.
+	// Users are htpasswd lines, as `htpasswd -nB` writes them, with bcrypt, apr1, SHA-256 or SHA-512. The cluster stores the
+	// hashes encrypted.
 	Users []string `json:"users" required:"true" format:"htpasswd" least:"have at least one user" max:"10000"`
 }
 
-// ForwardAuth asks another server about each request, as auth_request of nginx does, and
-// forward authentication of Traefik. It gets the header of the request, X-Forwarded-Method, -Proto, -Host and
-// -Uri, and X-Original-Method, -URI and -URL, which the client cannot supply. Status 2xx lets the request pass; the client gets any other answer, and 503 if there is
-// none, or if its body is incomplete or longer than 1 MiB.
+// ForwardAuth asks an authentication server about each request, like nginx's auth_request and Traefik's ForwardAuth.
+// That server gets the request's headers, plus X-Forwarded-Method, -Proto, -Host and -Uri, and X-Original-Method, -URI
+// and -URL, which the client cannot supply. A 2xx status allows the request, and any other response is sent to the
+// client. The client gets 503 if there is no response, or if its body is incomplete or larger than 1 MiB.
 type ForwardAuth struct {
-	URL     string        `json:"url" required:"true" format:"http_url"` // the address of the authentication server
-	Headers []string      `json:"headers" format:"header" max:"32"`      // header fields to copy from its answer into the request to the pool's server
-	Timeout time.Duration `json:"timeout" default:"5s" range:"10ms..1m"` // how long an answer may take
-	// RequestHeaders are set in the request to the authentication server. Their values may have the variables of
-	// routes, except groups. A question mark before an empty ${query} at the end is left out. An empty value removes the field.
+	URL     string        `json:"url" required:"true" format:"http_url"` // the URL of the authentication server
+	Headers []string      `json:"headers" format:"header" max:"32"`      // headers to copy from its response into the request to the pool's server
+	Timeout time.Duration `json:"timeout" default:"5s" range:"10ms..1m"` // how long the authentication server may take to respond
+	// RequestHeaders are headers to set in the request to the authentication server. Their values can use variables, except
+	// regex groups. A question mark before an empty ${query} at the end is omitted. An empty value removes the header.
 	RequestHeaders map[string]string `json:"request_headers" keys:"header" max:"32"`
-	// ServerHeaders are header fields for the request to the pool's server, in place of the client's fields. Their values may have the
-	// same variables, and ${auth.NAME} for a field of the answer. An empty value removes the field.
+	// ServerHeaders are headers to set in the request to the pool's server, replacing the client's. Their values can use the
+	// same variables as request_headers, and ${auth.NAME} for a header of the authentication server's response. An empty
+	// value removes the header.
 	ServerHeaders map[string]string `json:"server_headers" keys:"header" max:"32"`
-	// ClientHeaders are header fields that are copied from the answer to the client's response, such as Set-Cookie for a renewed session. Every
-	// response gets them, including errors and redirects of Pharos itself. The cache does not store them, and a response with
-	// such a cookie also gets Cache-Control: private.
+	// ClientHeaders are headers to copy from the authentication server's response into the response to the client, such as
+	// Set-Cookie for a renewed session. Every response gets them, including errors and redirects of Pharos itself. The cache
+	// does not store them, and a response with such a cookie also gets Cache-Control: private.
 	ClientHeaders []string `json:"client_headers" format:"header" max:"32"`
-	// SignIn is the address of a login page. If the authentication server answers 401, the client is redirected there
-	// with status 302. It may have the variables of server_headers, whose values are inserted without further encoding.
-	// With ${auth.Location} alone, the authentication server names the page. If it names none, the client gets its answer.
+	// SignIn is the URL of a login page. If the authentication server responds with 401, the client is redirected there with
+	// status 302. It can use the variables of server_headers, whose values are inserted without further encoding. With only
+	// ${auth.Location}, the authentication server chooses the page; if it sends no Location, the client gets its response.
 	SignIn string `json:"sign_in"`
 }
 
-// CertificateAuth asks for a certificate that an authority of the listener's client_ca has issued. The
-// certificate must match at least one entry of each list that is set here. A * stands for any text. Other
-// clients get 403. The user is the common name or, without one, the first alternative name.
+// CertificateAuth requires a client certificate (mTLS) from a CA in the listener's tls.client_ca. The certificate must
+// match at least one entry of each list that is set here, where `*` is a wildcard. Other clients get 403. The user's
+// name is the common name or, without one, the first subject alternative name.
 type CertificateAuth struct {
-	CommonNames   []string `json:"common_names" format:"header_value" max:"1000"`  // accepted common names of the subject
-	Organizations []string `json:"organizations" format:"header_value" max:"1000"` // accepted organizations of the subject
-	// Names are subject alternative names: host names, e-mail addresses, IP addresses, and URIs such as
+	CommonNames   []string `json:"common_names" format:"header_value" max:"1000"`  // the accepted common names (CN) of the subject
+	Organizations []string `json:"organizations" format:"header_value" max:"1000"` // the accepted organizations (O) of the subject
+	// Names are the accepted subject alternative names (SAN): host names, email addresses, IP addresses, and URIs such as
 	// spiffe://example.com/shop.
 	Names        []string `json:"names" format:"header_value" max:"1000"`
-	Fingerprints []string `json:"fingerprints" format:"fingerprint" max:"1000"` // SHA-256 of the certificate, in hexadecimal
+	Fingerprints []string `json:"fingerprints" format:"fingerprint" max:"1000"` // the accepted SHA-256 fingerprints of the certificate, in hexadecimal
 }
 
 // signInStart matches the addresses that cannot become an open redirect. A path such as /${query.to} could become //other.example.
@@ -132,36 +134,36 @@ func (l Listener) checkCertificateAuth(c *Checker, path string) {
 	}
 }
 
-// JWTAuth asks for a token that its issuer has signed, as Authorization: Bearer (RFC 7519, RFC
-// 6750). The token must say when it expires. Set one of keys, public_keys and secrets.
+// JWTAuth requires a signed JSON Web Token (JWT) in Authorization: Bearer (RFC 7519, RFC 6750). The token must have an
+// expiry (exp). Set one of `keys`, `public_keys` and `secrets`.
 type JWTAuth struct {
-	// Keys is the address of the issuer's keys (JWKS, RFC 7517). They are fetched again every 10
-	// minutes while tokens come, and at most once a second when a token fits none of them. A withdrawn key stops working within 25 minutes. While the issuer
-	// is down, the last keys stay in use.
+	// Keys is the URL of the issuer's JWKS (RFC 7517). The keys are refreshed every 10 minutes while tokens arrive, and at
+	// most once a second when a token matches none of them. A withdrawn key stops working within 25 minutes. While the
+	// issuer is down, the last keys stay in use.
 	Keys string `json:"keys" format:"http_url"`
-	// AllowHTTP allows an address with http:// in keys. Anybody on the path to the issuer can then forge tokens. A loopback
-	// address does not need it.
+	// AllowHTTP allows an http:// URL in `keys`. Anybody on the path to the issuer can then forge tokens. A loopback address
+	// does not need it.
 	AllowHTTP bool `json:"allow_http"`
-	// PublicKeys has the issuer's public keys or certificates in PEM, for an issuer that publishes none. A token
-	// may be signed with any of them, so list both the old and the new key during a rotation. Only the key of a
-	// certificate counts, and not its dates.
+	// PublicKeys are the issuer's public keys or certificates in PEM, for an issuer without a JWKS. A token may be signed
+	// with any of them, so list both the old and the new key during a rotation. Only the key of a certificate is used, not
+	// its validity period.
 	PublicKeys string `json:"public_keys" format:"public_keys" max:"16384"`
-	// Secrets is the secret with which the issuer signs (HS256, HS384 or HS512), in clear text or sealed. It needs at least
-	// 32 bytes, or 48 and 64 for the longer hashes (RFC 7518 section 3.2). During a rotation, write a mapping with
-	// a name for each secret. Whoever knows a secret can make tokens, so prefer public keys.
+	// Secrets is the HMAC secret with which the issuer signs (HS256, HS384 or HS512). It needs at least 32 bytes, or 48 and
+	// 64 for the longer hashes (RFC 7518 section 3.2). During a rotation, write a mapping with a name for each secret.
+	// Anybody who has a secret can create tokens, so prefer public keys.
 	Secrets map[string]Secret `json:"secrets" single:"ok" max:"4"`
-	Cookie  string            `json:"cookie" format:"token" max:"64"`          // the cookie that has the token, which must occur only once; absent: the token is in Authorization
-	Issuer  string            `json:"issuer" format:"header_value" max:"1024"` // the required value of the claim iss; absent: any issuer that signs with these keys
-	// Audience has the names of your application at the issuer. The claim aud must have one of these, and "*" stands for any.
-	// Absent: only tokens without that claim pass (RFC 7519 section 4.1.3).
+	Cookie  string            `json:"cookie" format:"token" max:"64"`          // the cookie that has the token, which must occur only once; default: the token is in Authorization
+	Issuer  string            `json:"issuer" format:"header_value" max:"1024"` // the required value of the iss claim; default: any issuer that signs with these keys
+	// Audience lists the accepted audiences: the aud claim must have one of them, and "*" accepts any. Default: only tokens
+	// without that claim pass (RFC 7519 section 4.1.3).
 	Audience []string `json:"audience" format:"header_value" max:"32"`
-	// Claim is the claim that names the user, as a string or a number. Dots lead into objects, as in user.id.
+	// Claim is the claim that has the user's name, as a string or a number. Dots select nested claims, as in user.id.
 	Claim string `json:"claim" default:"sub" format:"header_value"`
-	// ClaimHeaders are header fields that tell the server other claims, each with the name of its claim. Dots lead into
-	// objects, as in realm_access.roles, and the items of a list are joined by commas. The header is absent if an item has a
-	// comma itself, or is an object or null, since the server would misread the list. What a client sends in such a field never
-	// reaches the server, even if the token lacks the claim. Conditions of routes and ${header.NAME} still see the client's
-	// field, so never use them to test a claim.
+	// ClaimHeaders passes claims to the server: it maps header names to claim names. Dots select nested claims, as in
+	// realm_access.roles, and the items of a list are joined by commas. The header is omitted if an item contains a comma,
+	// or is an object or null, since the server would misread the list. A client's own value of such a header never reaches
+	// the server, even if the token lacks the claim. Route conditions and ${header.NAME} still see the client's value, so
+	// never use them to test a claim.
 	ClaimHeaders map[string]string `json:"claim_headers" keys:"header" format:"header_value" max:"32"`
 }
 

@@ -11,29 +11,28 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/schema"
 )
 
-// Certificate is a certificate that listeners present to clients, or pools to servers. It is given as chain
-// and key, by acme or by files.
+// Certificate is a TLS certificate that listeners present to clients, or pools to servers. Set `chain` and `key`, or
+// `acme`, or `files`.
 type Certificate struct {
-	Name  string `json:"name" required:"true" format:"name"`
-	Chain string `json:"chain" format:"chain" max:"65536"` // PEM, the leaf first, then each one's issuer
-	// Key is the private key: PEM in clear text, or sealed ("sealed:v1:..."). In clear text, it must be the leaf's.
+	Name  string `json:"name" required:"true" format:"name"` // the name by which listeners and pools refer to the certificate
+	Chain string `json:"chain" format:"chain" max:"65536"`   // the certificate chain in PEM: the leaf first, then its intermediates in order
+	// Key is the leaf's private key, in PEM or sealed ("sealed:v1:...").
 	Key  Secret `json:"key" max:"65536"`
-	OCSP []byte `json:"ocsp" max:"16384"` // the DER response to staple (RFC 6960), base64 in a document; absent: none
-	// ACME makes the cluster order the certificate from an authority such as Let's Encrypt, and renew it. Until
-	// the first one is issued, listeners present a certificate that no client trusts.
+	OCSP []byte `json:"ocsp" max:"16384"` // the response for OCSP stapling (RFC 6960), as base64 of its DER; default: none
+	// ACME obtains and renews the certificate automatically from a CA such as Let's Encrypt. Until the first one is issued,
+	// listeners present a certificate that no client trusts.
 	ACME *ACME `json:"acme"`
-	// Files reads the certificate from files on each node, where another program renews it.
+	// Files reads the certificate from files on each node, where another program, such as certbot, renews it.
 	Files *CertificateFiles `json:"files"`
 }
 
-// CertificateFiles names files in PEM, the same on all nodes. A change takes effect within seconds, as soon as
-// the key matches the certificate. While a file is invalid or missing, its last good version stays in use.
+// CertificateFiles names PEM files, at the same paths on all nodes. A changed file is reloaded within seconds, as soon
+// as the key matches the certificate. While a file is invalid or missing, its last good version stays in use.
 type CertificateFiles struct {
-	Chain string `json:"chain" format:"file" max:"4096"` // the leaf first, then each one's issuer
-	Key   string `json:"key" format:"file" max:"4096"`   // absent: the file in chain has the key too
-	// Directory has several certificates, which are chosen by the server name that a client asks for. They are
-	// in files with their keys, in files with a key beside them (a.crt and a.key), or in folders with
-	// fullchain.pem and privkey.pem, as in /etc/letsencrypt/live.
+	Chain string `json:"chain" format:"file" max:"4096"` // the path of the certificate chain: the leaf first, then its intermediates in order
+	Key   string `json:"key" format:"file" max:"4096"`   // the path of the private key; default: the file in `chain` has the key too
+	// Directory is a directory with several certificates, which are selected by SNI. Each is a file that includes its key, a
+	// pair of files (a.crt and a.key), or a subdirectory with fullchain.pem and privkey.pem, as in /etc/letsencrypt/live.
 	Directory string `json:"directory" format:"file" max:"4096"`
 }
 

@@ -11,34 +11,36 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/schema"
 )
 
-// ClientLimit limits each client across all nodes. It limits the rate, the open connections, the rate of new
-// connections, or several of these. The nodes exchange the counts of clients that are near a limit, with a
-// delay of a few milliseconds. If a client exceeds the limit through several nodes during that delay, the
-// excess is deducted afterwards. A node that cannot reach half of the others or more uses its share of the
-// limit.
+// ClientLimit is a rate limit or connection limit for each client, across all nodes. It limits the request rate, the
+// open connections, the rate of new connections, or several of these. The nodes exchange the counts of clients that are
+// near a limit, with a delay of a few milliseconds. If a client exceeds the limit through several nodes during that
+// delay, the excess is deducted afterwards. A node that cannot reach half of the others or more enforces its share of
+// the limit.
 type ClientLimit struct {
-	// Key says how a client is identified. With header_address, it is the last address in a header field, such as
-	// the CF-Connecting-IP of a proxy in front. For X-Forwarded-For, trusted_sources is safer: other clients
-	// cannot name an address then.
+	// Key is what identifies a client: its IP address, or the header, cookie or query parameter in `name`. With
+	// header_address, it is the last address in a header, such as the CF-Connecting-IP of a proxy in front. For
+	// X-Forwarded-For, trusted_sources is safer, since other clients cannot spoof an address then.
 	Key  ClientKey `json:"key" default:"address" words:"address header cookie query header_address"`
-	Name string    `json:"name" format:"token"` // the name of the header field, cookie or parameter
-	// WithoutKey says what happens to a request that lacks the header field, the cookie or the parameter, or has an empty one. Default: by_address.
+	Name string    `json:"name" format:"token"` // the name of the header, cookie or query parameter for `key`
+	// WithoutKey is how a request is limited if the header, cookie or parameter is missing or empty. Default: by_address.
 	WithoutKey WithoutKey `json:"without_key" words:"by_address unlimited"`
-	Rate       float64    `json:"rate" range:"0.001..1000000" off:"0"` // requests per second, or connections per second on tcp, tls and udp; 0: off
-	Burst      int        `json:"burst" range:"1..10000000"`           // how many may arrive at once; default: rate, rounded up
-	// Ban is how long all nodes refuse a client once it has exceeded the rate, even if it slows down meanwhile.
-	// Without it, a client is served again as soon as the rate allows. Bans survive restarts and upgrades.
-	// All bans end when this key is shortened or removed.
+	Rate       float64    `json:"rate" range:"0.001..1000000" off:"0"` // the rate limit, in requests per second, or connections per second on tcp, tls and udp
+	Burst      int        `json:"burst" range:"1..10000000"`           // how many requests or connections may arrive at once; default: `rate`, rounded up
+	// Ban is how long all nodes refuse a client once it has exceeded the rate, even if it slows down meanwhile. Without it,
+	// a client is served again as soon as the rate allows. Bans survive restarts and upgrades. All bans end when this key is
+	// shortened or removed.
 	Ban time.Duration `json:"ban" range:"1s..168h"`
-	// RefusalStatus is the status for clients that exceed the rate. Default: 429.
+	// RefusalStatus is the HTTP status for clients that exceed the rate. Default: 429.
 	RefusalStatus int `json:"refusal_status" for:"http https" range:"403..599"`
-	// Connections is the maximum number of open connections, counted by address whatever Key says. 0: off.
+	// Connections is the maximum number of concurrent connections of a client, always counted by IP address. 0 means no
+	// limit.
 	Connections int `json:"connections" range:"0..1000000"`
-	// ConnectionRate is how many connections a second a client of http or https may open, by address whatever Key
-	// says. Further ones are closed before TLS and without an answer. 0: off.
+	// ConnectionRate is how many connections per second a client may open to an HTTP or HTTPS listener, always counted by IP
+	// address. Further ones are closed before the TLS handshake, without a response.
 	ConnectionRate  float64 `json:"connection_rate" range:"0.001..1000000" off:"0"`
 	ConnectionBurst int     `json:"connection_burst" range:"1..10000000"` // how many connections may be opened at once; default: connection_rate, rounded up
-	// IPv6Prefix is the length of the prefix that counts as one client, since a client can use any address in its prefix.
+	// IPv6Prefix is the length of the IPv6 prefix that counts as one client, since a client can use any address in its
+	// prefix.
 	IPv6Prefix int `json:"ipv6_prefix" default:"64" range:"16..128"`
 	// Exempt are the networks whose clients have no limit, such as your own monitoring.
 	Exempt []netip.Prefix `json:"exempt" max:"1000"`
@@ -66,8 +68,8 @@ type WithoutKey string
 
 // The values of WithoutKey.
 const (
-	WithoutKeyByAddress WithoutKey = "by_address"
-	WithoutKeyUnlimited WithoutKey = "unlimited" // as in HAProxy and nginx
+	WithoutKeyByAddress WithoutKey = "by_address" // the request is counted by the client's IP address
+	WithoutKeyUnlimited WithoutKey = "unlimited"  // the request is not limited, as in HAProxy and nginx
 )
 
 // ResolveDefaults sets the bursts, from their rates.
@@ -134,16 +136,17 @@ func checkRefill(c *Checker, p string, rate float64, burst int) {
 	}
 }
 
-// AcceptRate limits how many new connections a node serves each second, of all clients together. Further connections
-// wait for their turn, before their TLS handshake. Each node counts by itself. Connections that allow, deny or
-// client_limit refuse do not count.
+// AcceptRate throttles the new connections that a node serves, from all clients together. Connections beyond the rate
+// wait before their TLS handshake. Each node counts separately. Connections that `allow`, `deny` or `client_limit`
+// refuse do not count.
 type AcceptRate struct {
-	// Zone is a name under which several listeners count together. All rates of a zone must be equal, so change them
-	// together with apply or edit.
+	// Zone is a name under which several listeners share one rate. All rates of a zone must be equal, so change them
+	// together with `pharos apply` or `pharos edit`.
 	Zone  string  `json:"zone" format:"name"`
-	Rate  float64 `json:"rate" required:"true" range:"0.001..1000000"` // connections per second
-	Burst int     `json:"burst" range:"1..10000000"`                   // how many connections are served at once after a quiet time; default: rate, rounded up
-	// Timeout is the longest wait. A connection is closed at once if its turn would come later, or if 10,000 others wait.
+	Rate  float64 `json:"rate" required:"true" range:"0.001..1000000"` // the number of new connections per second
+	Burst int     `json:"burst" range:"1..10000000"`                   // how many connections are served at once after an idle period; default: `rate`, rounded up
+	// Timeout is the longest wait. A connection is closed at once if it would have to wait longer, or if 10,000 others are
+	// waiting.
 	Timeout time.Duration `json:"timeout" default:"10s" range:"10ms..10m"`
 }
 

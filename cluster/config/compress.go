@@ -1,18 +1,18 @@
 package config
 
-// Compress compresses the responses of servers for clients that ask for it (RFC 9110 12.5.3), and the texts of
-// respond and error_pages. A route's compress replaces the listener's. An attacker who can make a user's
-// browser send requests can guess a secret in a page from its compressed length (BREACH): turn it off for
-// pages that contain both a secret and text from the request.
+// Compress compresses responses with gzip, Brotli or zstd for clients that accept it (RFC 9110 12.5.3), including the
+// bodies of `respond` and `error_pages`. A route's compress replaces the listener's. An attacker who can make a user's
+// browser send requests can guess a secret in a page from its compressed length (BREACH): turn it off for pages that
+// contain both a secret and text from the request.
 type Compress struct {
 	Enabled *bool `json:"enabled" default:"true"` // false on a route turns off the listener's compression for that route
-	// Encodings are offered in this order, where a client has no preference. Default: zstd, gzip, br. The encoding
-	// br uses the most CPU time.
+	// Encodings are the content encodings, in order of preference if the client has none. br (Brotli) uses the most CPU
+	// time. Default: zstd, gzip, br.
 	Encodings []string `json:"encodings" words:"zstd gzip br" max:"3"`
-	// Types are media types, in which * stands for any text. Default: text/*, and those of
-	// JSON, XML, JavaScript, WebAssembly and fonts that are not compressed yet. gRPC is never compressed.
+	// Types are the media types (MIME types) to compress, where `*` is a wildcard. gRPC is never compressed. Default:
+	// text/*, JSON, XML, JavaScript, WebAssembly and uncompressed fonts.
 	Types   []string `json:"types" format:"media_type" max:"100"`
-	MinSize int64    `json:"min_size" default:"1024" range:"1..1073741824" unit:"bytes"` // bytes; a body whose length is unknown counts as large
+	MinSize int64    `json:"min_size" default:"1024" range:"1..1073741824" unit:"bytes"` // the smallest body that is compressed; a body of unknown length counts as large
 }
 
 // ResolveDefaults sets the encodings and the media types.

@@ -8,16 +8,16 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/formats"
 )
 
-// Condition is a test of a header field, cookie or parameter. Without Value, Regex and Absent, it only has to
-// be present.
+// Condition matches a header, cookie or query parameter. Without `value`, `regex` and `absent`, it only has to be
+// present.
 type Condition struct {
-	Name   string `json:"name" required:"true" max:"256"`
-	Value  string `json:"value" max:"1024"`      // the value must be equal to this
-	Regex  string `json:"regex" format:"regexp"` // RE2, matched against the whole value
-	Absent bool   `json:"absent"`                // the field, cookie or parameter must not be present
-	// Compare says which value counts if a request has the name several times. Without it, the first one selects the
-	// route, and the request must also pass the guards of each route that another value would select.
-	// Conditions on responses cannot have this key.
+	Name   string `json:"name" required:"true" max:"256"` // the name of the header, cookie or query parameter
+	Value  string `json:"value" max:"1024"`               // the exact value that it must have
+	Regex  string `json:"regex" format:"regexp"`          // a regular expression that must match its whole value
+	Absent bool   `json:"absent"`                         // matches only if the header, cookie or parameter is not present
+	// Compare selects the value to compare if a request has the name several times. Without it, the first value selects the
+	// route, and the request must also pass the guards of each route that another value would select. Conditions on
+	// responses cannot have this key.
 	Compare Compare `json:"compare" words:"first last any first_item last_item any_item"`
 }
 
@@ -29,32 +29,34 @@ const (
 	CompareFirst     Compare = "first"      // the first value
 	CompareLast      Compare = "last"       // the last value
 	CompareAny       Compare = "any"        // one of the values must match
-	CompareFirstItem Compare = "first_item" // like first, but header fields are also split at commas outside quotes
+	CompareFirstItem Compare = "first_item" // like first, but headers are also split at commas outside quotes
 	CompareLastItem  Compare = "last_item"  // like last, with the same splitting
 	CompareAnyItem   Compare = "any_item"   // like any, with the same splitting
 )
 
-// RawCondition is a test of a request exactly as the client has spelled it: nothing is decoded, and dot segments
-// stay. Use it to find spellings such as /../ or %00. Do not protect a path by it alone, since /%61dmin is not /admin here.
+// RawCondition matches a request exactly as the client sent it: nothing is decoded, and dot segments stay. Use it to
+// detect spellings such as /../ or %00. Do not protect a path by it alone, since /%61dmin is not /admin here.
 type RawCondition struct {
-	PathRegex   string `json:"path_regex" format:"regexp"`   // RE2, matched against the whole path
-	TargetRegex string `json:"target_regex" format:"regexp"` // RE2, matched against the whole path with its query, such as /a?b=1
+	PathRegex   string `json:"path_regex" format:"regexp"`   // must match the whole raw path
+	TargetRegex string `json:"target_regex" format:"regexp"` // must match the whole raw path with its query, such as /a?b=1
 }
 
-// When is a test of a pool's health, or of a text with variables. Variables work here even without the route's key variables. A text has at most one of Equals, Regex and
-// Percent. Without them, the text must not be empty. Most variables keep the client's percent-encoding, and have the first
-// value of a name. Guards also look at the other values, and at the text with its letters and digits decoded.
+// When is a condition on a pool's health, or on a text with variables. Variables work here regardless of the route's
+// `variables` key. A text has at most one of `equals`, `regex` and `percent`. Without them, the text must not be empty.
+// Most variables keep the client's percent-encoding, and have the first value of a name. Guards also check the other
+// values, and the text with its letters and digits decoded.
 type When struct {
-	Text   string `json:"text" max:"1024"`       // such as ${certificate.common_name}; it cannot have groups of a regex, the route, the pool or the server
-	Equals string `json:"equals" max:"1024"`     // the text must be equal to this one, which may have variables too; two empty texts are equal
-	Regex  string `json:"regex" format:"regexp"` // RE2, matched against the whole text
-	// Percent chooses this share of all texts by their hash. With ${cookie.user}, the same users are chosen on each node,
-	// and they stay chosen when you raise the number. Add a word to the text to choose other users.
+	Text   string `json:"text" max:"1024"`       // the text to test, such as ${certificate.common_name}; it cannot use regex groups or the variables of the route, pool or server
+	Equals string `json:"equals" max:"1024"`     // the value that `text` must have, which can use variables too; two empty texts are equal
+	Regex  string `json:"regex" format:"regexp"` // a regular expression that must match the whole of `text`
+	// Percent matches this percentage of all texts, by their hash, as for A/B tests and sticky canaries. With
+	// ${cookie.user}, the same users match on each node, and they still match when you raise the number. Add a word to the
+	// text to select other users.
 	Percent float64 `json:"percent" range:"(0..100"`
-	// Pool is tested instead of a text: enough of its servers must work, counted as in the route's needs. Otherwise, the
-	// request goes on to other routes, which can have their own rewrite, auth and limits.
+	// Pool is a pool to test instead of a text: enough of its servers must be available, counted as in the route's `needs`.
+	// Otherwise, the request falls through to other routes, which can have their own rewrite, auth and limits.
 	Pool    string `json:"pool" ref:"pools"`
-	Servers int    `json:"servers" range:"1..1000"` // how many servers of the pool must work; default 1
+	Servers int    `json:"servers" range:"1..1000"` // how many servers of the pool must be available; default: 1
 	Not     bool   `json:"not"`                     // inverts the condition
 }
 

@@ -19,22 +19,22 @@ import (
 // left out stay unset, except for those that have existed since the first version: Parse fills those in.
 // Effective fills in all.
 type Config struct {
-	VIPs         []VIP         `json:"vips" empty:"ok"`                    // the addresses that clients connect to
-	Neighbors    []Neighbor    `json:"neighbors" empty:"ok"`               // the routers that VIPs are announced to by BGP
-	Certificates []Certificate `json:"certificates" empty:"ok" max:"1000"` // for listeners with TLS
-	Listeners    []Listener    `json:"listeners" empty:"ok"`               // the ports of the VIPs, and how their traffic is handled
-	Pools        []Pool        `json:"pools" empty:"ok"`                   // the groups of backend servers
-	// Steering forwards packets to the node that owns their connection when a router sends them to a different
-	// node. Absent: with the defaults.
+	VIPs         []VIP         `json:"vips" empty:"ok"`                    // the virtual IP addresses that clients connect to
+	Neighbors    []Neighbor    `json:"neighbors" empty:"ok"`               // the BGP routers that the VIPs are announced to
+	Certificates []Certificate `json:"certificates" empty:"ok" max:"1000"` // the TLS certificates of listeners and pools
+	Listeners    []Listener    `json:"listeners" empty:"ok"`               // the ports of the VIPs (frontends), and how their traffic is handled
+	Pools        []Pool        `json:"pools" empty:"ok"`                   // the groups of backend servers (upstreams)
+	// Steering forwards packets to the node that owns their connection when a router sends them to a different node, as
+	// after an ECMP rehash. Default: on.
 	Steering *Steering `json:"steering" null:"write {} for the defaults, or remove it, which means the same"`
-	// History says how many earlier versions the cluster keeps. Absent: with the defaults.
+	// History sets how many earlier versions of the configuration the cluster keeps for rollbacks. Default: the defaults of
+	// its keys.
 	History *History `json:"history" null:"write {} for the defaults, or remove it, which means the same"`
-	// Registry is a database with a table of servers, which other tools read and write as well.
-	// Absent: none.
+	// Registry is a PostgreSQL database with a table of servers, which other tools also read and write. Default: none.
 	Registry *Registry `json:"registry" null:"write {mode: source}, or remove it for no database"`
-	// AccessLog sets the content of the access log. Absent: with the defaults.
+	// AccessLog sets the format and the fields of the access log. Default: JSON.
 	AccessLog *AccessLog `json:"access_log" null:"write {format: combined}, or remove it for the defaults"`
-	// Tracing sends traces of requests to a collector. Absent: none are made.
+	// Tracing sends OpenTelemetry traces of requests to a collector. Default: off.
 	Tracing *Tracing `json:"tracing" null:"write {otlp: \"http://COLLECTOR:4318\"}, or remove it for no traces"`
 }
 
@@ -44,18 +44,19 @@ func (c Config) HasObjects() bool {
 	return len(c.VIPs)+len(c.Neighbors)+len(c.Certificates)+len(c.Listeners)+len(c.Pools) > 0
 }
 
-// Steering is how the nodes forward packets to one another, in the kernel.
+// Steering keeps connections alive when a router rehashes its ECMP paths: a node that gets a packet of another node's
+// connection forwards it to that node, in the kernel.
 type Steering struct {
-	Enabled *bool  `json:"enabled" default:"true"`
+	Enabled *bool  `json:"enabled" default:"true"`               // false turns steering off
 	Port    uint16 `json:"port" default:"7479" range:"1..65535"` // the UDP port of the tunnel between the nodes
 }
 
-// History is how long the cluster remembers changes, for "pharos history" and "pharos rollback". The
-// oldest are forgotten as soon as one of the limits is reached, and also beyond 64 MiB.
+// History sets how long the cluster keeps changes, for `pharos history` and `pharos rollback`. The oldest are deleted as
+// soon as one of the limits is reached, or the history exceeds 64 MiB.
 type History struct {
 	// Versions is the number of changes to keep, including operators' changes to servers. 0 keeps none.
 	Versions *int          `json:"versions" default:"1000" range:"0..10000"`
-	Age      time.Duration `json:"age" default:"8760h" range:"1h..87600h"`
+	Age      time.Duration `json:"age" default:"8760h" range:"1h..87600h"` // how long a change is kept (retention)
 }
 
 // Snapshot is a Config with the version that the cluster gave it. Version 0 is

@@ -8,18 +8,18 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/schema"
 )
 
-// ServersFrom says where servers are found. One of dns, file and rows is required.
+// ServersFrom is service discovery: it says where the nodes find servers. Set one of `dns`, `file` and `rows`.
 type ServersFrom struct {
-	// DNS is the name of SRV records (RFC 2782), such as _http._tcp.app.internal. They have a port, a weight and a
-	// priority: servers with the lowest priority number are the primaries, and the others are backups. Or it is a
-	// host name with a port, such as app.internal:8080.
+	// DNS is the name of SRV records (RFC 2782), such as `_http._tcp.app.internal`, or a host name with a port, such as
+	// app.internal:8080. SRV records have a port, a weight and a priority: servers with the lowest priority number are the
+	// primaries, and the others are backups.
 	DNS Endpoint `json:"dns" format:"dns_source"`
-	// File is the path of a file on each node, which is read again when it has changed. It
-	// has a server on each line: its address with the port, and its weight unless that is 1.
+	// File is the path of a file on each node, which is reloaded when it changes. Each line has a server's address and port,
+	// followed by its weight unless that is 1.
 	File string `json:"file" format:"file" max:"4096"`
-	// Rows is a pool_name in the table of the registry: its rows are the servers.
+	// Rows selects the rows of the registry's table that have this pool_name. They are the servers.
 	Rows  string `json:"rows" max:"200"`
-	Table string `json:"table" format:"table" max:"200"` // the table with the rows, if it is not registry.table
+	Table string `json:"table" format:"table" max:"200"` // the table with the rows; default: registry.table
 	Max   int    `json:"max" range:"1..1000"`            // the maximum number of servers from dns or file, chosen by priority and then by address; default 100
 }
 
@@ -30,20 +30,20 @@ func (f *ServersFrom) ResolveDefaults() {
 	}
 }
 
-// Resolvers sets the name servers that resolve host names, and how long their answers are cached.
+// Resolvers sets the DNS servers that resolve the host names of servers, and how long their answers are cached.
 type Resolvers struct {
-	// Addresses are the IP addresses of name servers, with the port unless that is 53. Absent: each node resolves
-	// names as its other programs do, by its /etc/hosts and /etc/resolv.conf.
+	// Addresses are the IP addresses of DNS servers, with the port unless that is 53. Default: each node's system resolver,
+	// with /etc/hosts and /etc/resolv.conf.
 	Addresses []Endpoint `json:"addresses" format:"name_server" max:"8"`
-	// Names are name servers with a host name and a port, such as consul.internal:8600. Each node looks these up as
-	// its other programs do, and asks them after Addresses.
+	// Names are DNS servers by host name and port, such as consul.internal:8600. Each node looks these up with its system
+	// resolver, and queries them after those in `addresses`.
 	Names   []Endpoint    `json:"names" format:"name_server_host" max:"8"`
 	Family  Family        `json:"family" default:"both" words:"ipv4 ipv6 both"` // the address family to use
-	Timeout time.Duration `json:"timeout" range:"10ms..1m"`                     // how long to wait for a name server in addresses or names; default 2s
+	Timeout time.Duration `json:"timeout" range:"10ms..1m"`                     // how long to wait for a DNS server in `addresses` or `names`; default: 2s
 	MinTTL  time.Duration `json:"min_ttl" default:"5s" range:"1s..24h"`         // the minimum time for which an answer is cached
 	MaxTTL  time.Duration `json:"max_ttl" default:"1m" range:"1s..24h"`         // the maximum time for which an answer is cached
-	// HoldMissing is how long the last known addresses stay in use after resolvers first say that a name does not
-	// exist, or has no address of any family. If it has other addresses, these replace the old ones at once.
+	// HoldMissing is how long the last known addresses stay in use after resolvers first say that a name does not exist
+	// (NXDOMAIN), or has no address of any family. If it has other addresses, these replace the old ones at once.
 	HoldMissing time.Duration `json:"hold_missing" default:"5m" range:"1s..8760h"`
 	// HoldFailed is how long the last known addresses stay in use when resolvers fail or do not answer. It applies
 	// separately to each address family and each SRV target.
@@ -143,16 +143,16 @@ func (p Pool) checkDiscovery(c *Checker, path string) {
 	}
 }
 
-// DNSServers describes the servers that each node finds under one name. Commands treat them as one server.
+// DNSServers describes the servers that each node discovers under one DNS name. Commands treat them as one server.
 type DNSServers struct {
-	Name        string   `json:"name" required:"true" format:"name"`      // must differ from the names of the pool's other servers
-	DNS         Endpoint `json:"dns" required:"true" format:"dns_source"` // as in servers_from
+	Name        string   `json:"name" required:"true" format:"name"`      // the name of the group in commands, which must differ from the names of the pool's other servers
+	DNS         Endpoint `json:"dns" required:"true" format:"dns_source"` // the name of SRV records, or a host name with a port, as in servers_from.dns
 	Max         int      `json:"max" default:"100" range:"1..1000"`       // the maximum number of servers, chosen by priority and then by address
 	Weight      *int     `json:"weight" default:"1" range:"0..256"`       // the weight of each server; with 1, the weights of SRV records apply
-	Backup      bool     `json:"backup"`                                  // used only when no primary is usable
-	Unchecked   bool     `json:"unchecked"`                               // the pool's health check leaves them out
-	MaxRequests int      `json:"max_requests" range:"0..10000000"`        // the limit for each server, like max_requests of a single server
-	// Connection overrides the pool's connection settings for these servers. Absent: as the pool says.
+	Backup      bool     `json:"backup"`                                  // makes them backup servers, which are used only when no primary is available
+	Unchecked   bool     `json:"unchecked"`                               // excludes them from the pool's health check
+	MaxRequests int      `json:"max_requests" range:"0..10000000"`        // the limit of concurrent requests for each server, like max_requests of a single server
+	// Connection overrides the pool's connection settings for these servers. Default: the pool's settings.
 	Connection *Connection `json:"connection" null:"write {} for a connection in clear and without a PROXY header, or remove it to use the settings of the pool" described:"later"`
 }
 

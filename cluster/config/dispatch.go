@@ -11,34 +11,35 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/diag"
 )
 
-// Others hands some kinds of clients from this port to other listeners. The first bytes that a client sends decide.
+// Others shares one port among several protocols (multiplexing): it passes some kinds of clients to other listeners,
+// based on the first bytes that they send.
 type Others struct {
-	// TLS is for clients that begin an encrypted connection: a listener of https, of tls, or of tcp with tls. Clients
-	// that ask for a name in server_names, here or of this listener, are not among them.
+	// TLS is the listener for clients that start a TLS handshake. Its protocol must be https, tls, or tcp with tls. This
+	// excludes clients whose SNI is in server_names, here or in this listener.
 	TLS string `json:"tls" ref:"listeners"`
-	// ServerNames choose a listener by the server name (SNI) that an encrypted connection asks for. So one port
-	// can pass some names on unread, and decrypt others. As in the listener's own server_names, which
-	// count as well, a whole name comes before wildcards, and a longer wildcard before a shorter one.
+	// ServerNames select a listener by the server name (SNI) of a TLS connection. So one port can use TLS passthrough for
+	// some names, and terminate TLS for others. As in the listener's own server_names, which also count, an exact name takes
+	// precedence over wildcards, and a longer wildcard over a shorter one.
 	ServerNames []OtherName `json:"server_names" max:"10000"`
-	// ALPN choose a listener by a protocol that an encrypted connection offers (RFC 7301), such as acme-tls/1.
-	// The first entry that matches applies, and comes before all server names.
+	// ALPN selects a listener by a protocol that a TLS client offers (RFC 7301), such as acme-tls/1. The first entry that
+	// matches applies, and takes precedence over all server names.
 	ALPN []OtherProtocol `json:"alpn" max:"32"`
-	HTTP string          `json:"http" ref:"listeners"` // for clients that begin with a request such as GET /: a listener of http
-	// TCP is for all other clients: a listener of tcp. Clients that send nothing for 1 s, since they wait for the
-	// server, are among them.
+	HTTP string          `json:"http" ref:"listeners"` // the HTTP listener for clients that start with a request such as GET /
+	// TCP is the TCP listener for all other clients. That includes clients that send nothing for 1 s because they wait for
+	// the server.
 	TCP string `json:"tcp" ref:"listeners"`
 }
 
-// OtherName says which listener serves the clients that ask for some names.
+// OtherName selects a listener by SNI.
 type OtherName struct {
-	Names    []string `json:"names" required:"true" format:"server_name" least:"have at least one name" max:"1000"`
-	Listener string   `json:"listener" required:"true" ref:"listeners"` // a listener of https, of tls, or of tcp with tls
+	Names    []string `json:"names" required:"true" format:"server_name" least:"have at least one name" max:"1000"` // the server names (SNI), or wildcards such as *.example.com
+	Listener string   `json:"listener" required:"true" ref:"listeners"`                                             // the listener that gets these clients; its protocol must be https, tls, or tcp with tls
 }
 
-// OtherProtocol says which listener serves the clients that offer one of some protocols.
+// OtherProtocol selects a listener by ALPN.
 type OtherProtocol struct {
-	Protocols []string `json:"protocols" required:"true" format:"alpn" least:"have at least one protocol" max:"32"`
-	Listener  string   `json:"listener" required:"true" ref:"listeners"` // a listener of https, of tls, or of tcp with tls
+	Protocols []string `json:"protocols" required:"true" format:"alpn" least:"have at least one protocol" max:"32"` // the ALPN protocols, of which the client must offer one
+	Listener  string   `json:"listener" required:"true" ref:"listeners"`                                            // the listener that gets these clients; its protocol must be https, tls, or tcp with tls
 }
 
 // takesTLS reports whether other listeners serve clients that begin with TLS. o may be nil.
@@ -46,10 +47,10 @@ func (o *Others) takesTLS() bool {
 	return o != nil && (o.TLS != "" || len(o.ServerNames)+len(o.ALPN) > 0)
 }
 
-// ServerName says where connections for some names go.
+// ServerName is SNI routing for TLS passthrough: it selects the pool by the server name that the client requests.
 type ServerName struct {
-	Names []string `json:"names" required:"true" format:"server_name" least:"have at least one name" max:"1000"`
-	Pool  string   `json:"pool" required:"true" ref:"pools"`
+	Names []string `json:"names" required:"true" format:"server_name" least:"have at least one name" max:"1000"` // the server names (SNI), or wildcards such as *.example.com
+	Pool  string   `json:"pool" required:"true" ref:"pools"`                                                     // the pool that gets these connections
 }
 
 // checkServerNames refuses a name that a listener has for two pools or other listeners.
@@ -132,36 +133,37 @@ func (c relations) others() {
 	}
 }
 
-// FirstBytes chooses the pool of a connection by what its client sends first. With tls, these are the
-// decrypted bytes. The servers get them unchanged.
+// FirstBytes is protocol detection: it selects the pool of a connection by the first bytes that the client sends. With
+// `tls`, these are the decrypted bytes. The servers get them unchanged.
 type FirstBytes struct {
-	// Wait is how long a client may take to send enough for a choice. Then the bytes so far decide.
-	// Clients that wait for the server to speak are delayed by this time.
+	// Wait is how long to wait for enough bytes (the inspect delay). After that, the bytes received so far decide. Clients
+	// that wait for the server to speak first are delayed by this time.
 	Wait time.Duration `json:"wait" default:"5s" range:"10ms..1h"`
-	// Rules are tried in their order. The listener's pool takes the clients that match none. Without
-	// that pool, their connections are closed.
+	// Rules are tried in order. Clients that match none go to the listener's pool. Without that pool, their connections are
+	// closed.
 	Rules []FirstBytesRule `json:"rules" required:"true" least:"have at least one rule" max:"100"`
 }
 
-// FirstBytesRule matches a client if one of http, paths, path_prefixes, path_regex, headers with header_regexes, hex and alpn does.
+// FirstBytesRule matches a client if any one of its conditions does: `http`, `paths`, `path_prefixes`, `path_regex`,
+// `headers` together with `header_regexes`, `hex` or `alpn`.
 type FirstBytesRule struct {
-	HTTP bool `json:"http"` // any request of HTTP/1, or the preface of HTTP/2
-	// Paths are compared with the path of the first request of HTTP/1, as it was sent and without its query. Later
-	// requests of the connection go to the same server, so this is not access control.
+	HTTP bool `json:"http"` // matches any HTTP/1 request, or the HTTP/2 preface
+	// Paths are exact paths for the first HTTP/1 request, as it was sent and without its query. Later requests on the
+	// connection go to the same server, so this is not access control.
 	Paths        []string `json:"paths" format:"path" max:"100"`
-	PathPrefixes []string `json:"path_prefixes" format:"path" max:"100"` // like paths, but compared with the beginning of the path
-	PathRegex    string   `json:"path_regex" format:"regexp"`            // like paths, but RE2 that is matched against the whole path
-	// Headers match if the first request of HTTP/1 has all of these fields in its first 16 KiB. Each value must be
-	// one of the field's comma-separated values. Later requests of the connection go to the same server.
+	PathPrefixes []string `json:"path_prefixes" format:"path" max:"100"` // like `paths`, but for the start of the path
+	PathRegex    string   `json:"path_regex" format:"regexp"`            // like `paths`, but a regular expression that must match the whole path
+	// Headers matches if the first HTTP/1 request has all of these headers in its first 16 KiB. Each value must be one of
+	// the header's comma-separated values. Later requests on the connection go to the same server.
 	Headers map[string]string `json:"headers" keys:"token" format:"header_value" max:"16"`
-	// HeaderRegexes are like headers, with RE2 that is matched against the whole value. All entries of both keys
+	// HeaderRegexes are like `headers`, with regular expressions that must match the whole value. All entries of both keys
 	// must match.
 	HeaderRegexes map[string]string `json:"header_regexes" keys:"token" format:"regexp" max:"16"`
-	IgnoreCase    bool              `json:"ignore_case"`                 // ignores case in paths, path_prefixes and the values of headers
-	Hex           []string          `json:"hex" max:"100"`               // 1 to 256 bytes each, such as "0300" for RDP
-	Offset        int               `json:"offset" range:"0..4096"`      // how many bytes come before those of hex
-	ALPN          []string          `json:"alpn" format:"alpn" max:"32"` // matches, without any wait, if the client negotiated one of these protocols from the listener's tls.alpn
-	Pool          string            `json:"pool" required:"true" ref:"pools"`
+	IgnoreCase    bool              `json:"ignore_case"`                      // ignores case in paths, path_prefixes and the values of headers
+	Hex           []string          `json:"hex" max:"100"`                    // byte sequences in hexadecimal, of 1 to 256 bytes each, such as "0300" for RDP
+	Offset        int               `json:"offset" range:"0..4096"`           // how many bytes come before those of `hex`
+	ALPN          []string          `json:"alpn" format:"alpn" max:"32"`      // matches, without any wait, if the client negotiated one of these protocols from the listener's tls.alpn
+	Pool          string            `json:"pool" required:"true" ref:"pools"` // the pool that gets the matching connections
 }
 
 // checkFirstBytes refuses rules that could match no client.
@@ -200,26 +202,26 @@ func (l Listener) checkFirstBytes(c *Checker, path string) {
 	}
 }
 
-// ConnectionRoute chooses the pool of a connection by the client's address, by the server name (SNI) that it asks
-// for, and by the health of pools. All of its conditions must hold. It has either Pool or Close.
+// ConnectionRoute selects the pool of a connection by the client's address, by its server name (SNI), and by the health
+// of pools. All of its conditions must match. Set either `pool` or `close`.
 type ConnectionRoute struct {
-	Sources    []netip.Prefix `json:"sources" max:"1000"`     // the client must be in one of these networks; behind accept_proxy, the PROXY header names it
+	Sources    []netip.Prefix `json:"sources" max:"1000"`     // the client must be in one of these networks; with accept_proxy, the address in the PROXY header counts
 	NotSources []netip.Prefix `json:"not_sources" max:"1000"` // the client must be in none of these networks
-	// NameRegex is RE2, matched against the whole server name without a final dot, in any letter case. It never matches a
-	// client that sends no name. It needs the protocol tls, or tcp with tls.
+	// NameRegex must match the whole server name (SNI), without a final dot and ignoring case. It never matches a client
+	// that sends no name. It needs the protocol tls, or tcp with tls.
 	NameRegex    string       `json:"name_regex" format:"regexp"`
-	NotNameRegex string       `json:"not_name_regex" format:"regexp"` // like name_regex, but it must not match; so it holds for clients without a name
+	NotNameRegex string       `json:"not_name_regex" format:"regexp"` // like name_regex, but it must not match; so clients without a name meet this condition
 	When         []PoolHealth `json:"when" max:"16"`                  // conditions on the health of pools
-	Pool         string       `json:"pool" ref:"pools"`               // gets the connection
+	Pool         string       `json:"pool" ref:"pools"`               // the pool that gets the connection
 	Close        bool         `json:"close"`                          // resets the connection, which counts as refused
 }
 
-// PoolHealth holds while enough servers of a pool work, counted as in the needs of a route. Each node uses its own health
-// checks. The pool need not get any connections: its check can ask servers about another one, as with Redis Sentinel.
-// Open connections stay where they are when the result changes.
+// PoolHealth is true while enough servers of a pool are available, counted as in the `needs` of a route. Each node uses
+// its own health checks. The pool need not get any connections: its check can ask servers about another one, as with
+// Redis Sentinel. Open connections stay where they are when the result changes.
 type PoolHealth struct {
 	Pool    string `json:"pool" required:"true" ref:"pools"`    // the pool whose servers are counted
-	Servers int    `json:"servers" default:"1" range:"1..1000"` // how many of its servers must work
+	Servers int    `json:"servers" default:"1" range:"1..1000"` // how many of its servers must be available
 	Not     bool   `json:"not"`                                 // inverts the condition
 }
 

@@ -9,15 +9,16 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/formats"
 )
 
-// ErrorPage replaces the body of an error. It can also change the status, and set header fields.
+// ErrorPage is a custom error page: it replaces the body of an error response. It can also change the status, and set
+// headers.
 type ErrorPage struct {
-	Status      []int  `json:"status" required:"true" range:"400..599" least:"have at least one status" max:"200"`
-	ContentType string `json:"content_type" default:"text/html" format:"media_type"`
-	Body        string `json:"body" max:"65536"`
+	Status      []int  `json:"status" required:"true" range:"400..599" least:"have at least one status" max:"200"` // the statuses that get this page
+	ContentType string `json:"content_type" default:"text/html" format:"media_type"`                               // the Content-Type of the page
+	Body        string `json:"body" max:"65536"`                                                                   // the content of the page
 	// NewStatus is the status that clients get, such as 503 for maintenance, or 302 with a Location. Logs, metrics
 	// and limits still see the original status, so the page hides no failure from you.
 	NewStatus int `json:"new_status" range:"200..599"`
-	// Headers replace the fields of the same names, such as Retry-After. Their texts have no variables.
+	// Headers are response headers to set, such as Retry-After. Their values cannot use variables.
 	Headers map[string]string `json:"headers" keys:"response_header" format:"header_value" max:"64"`
 }
 
@@ -62,12 +63,12 @@ func checkFailurePages(c *Checker, p string, pages []ErrorPage) {
 	}
 }
 
-// ErrorPool is a pool that gets a request again if the route's servers answer it with certain statuses. It
-// gets the same request as they did, and the client gets its response, whatever the status. Requests with a
-// body are not sent again.
+// ErrorPool is a fallback pool: it gets a request again if the route's servers respond with certain statuses. It gets
+// the same request as they did, and the client gets its response, whatever the status. Requests with a body are not sent
+// again.
 type ErrorPool struct {
-	Status []int  `json:"status" required:"true" range:"400..599" least:"have at least one status" max:"200"` // statuses from a server, or from the proxy itself: 502, 503 and 504 if no server works
-	Pool   string `json:"pool" required:"true" ref:"pools"`
+	Status []int  `json:"status" required:"true" range:"400..599" least:"have at least one status" max:"200"` // the statuses that trigger the fallback, from a server or from the proxy itself (502, 503 and 504 if no server works)
+	Pool   string `json:"pool" required:"true" ref:"pools"`                                                   // the pool that gets the request
 	// Path is the path to request with GET instead of the original path and query, as single-page applications need.
 	Path string `json:"path" format:"route_path"`
 }

@@ -18,23 +18,23 @@ const (
 	DataplaneAuto   Dataplane = "auto"   // the kernel on nodes that support it, otherwise the process
 )
 
-// Forward is how the kernel forwards packets to the servers. Slow start and the bound of the hash algorithms
-// do not apply: a recovered server gets its full share at once.
+// Forward configures layer 4 forwarding in the kernel, by NAT, direct server return (DSR) or a tunnel, like LVS.
+// slow_start and hash.bound do not apply: a recovered server gets its full share at once.
 type Forward struct {
-	Mode ForwardMode `json:"mode" default:"nat" words:"nat dsr tunnel"`
-	// ServerDown is what happens to the flows of a server that checks have found dead. With udp, it also applies to a
-	// server that was removed or is in maintenance. Default keep with tcp, move with udp.
+	Mode ForwardMode `json:"mode" default:"nat" words:"nat dsr tunnel"` // how packets reach the servers: by NAT, by direct server return (DSR), or through a tunnel
+	// ServerDown is what happens to the flows of a server that fails its health check. With udp, it also applies to a server
+	// that was removed or is in maintenance. Default: keep with tcp, move with udp.
 	ServerDown ServerDown `json:"server_down" words:"keep reset move"`
 	// MaxOpening limits the half-open flows of each node for each address. A flow is half-open until a server has
 	// answered and the client has completed the handshake. A SYN flood fills only this quota, and takes no room
 	// from other listeners. Default: an eighth of the kernel's flow table.
 	MaxOpening int `json:"max_opening" range:"1..10000000"`
-	// CountFlows lets the kernel forward to a pool with balance least_conn. Each node counts the flows that it
-	// forwards for each address of the listener. No other node knows their servers, so in every mode, the flows
-	// are lost if their node fails.
+	// CountFlows lets the kernel forward to a pool with `balance: least_conn`. Each node counts the flows that it forwards
+	// for each address of the listener. No other node can find their servers, so in every mode, the flows are lost if their
+	// node fails.
 	CountFlows bool `json:"count_flows"`
-	// AllPorts makes the listener serve all ports of its VIP that no other listener uses, in addition to its own.
-	// It needs dataplane kernel, and mode dsr or tunnel.
+	// AllPorts makes the listener serve all ports of its VIP that no other listener uses, in addition to its own. It needs
+	// `dataplane: kernel`, and the mode dsr or tunnel.
 	AllPorts bool `json:"all_ports"`
 }
 

@@ -9,36 +9,38 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/diag"
 )
 
-// FastCGI sends a route's requests to its pool by FastCGI, as PHP-FPM needs it. Scripts get the usual variables of CGI (RFC 3875),
-// except AUTH_TYPE, and each header field as HTTP_NAME. REQUEST_URI is what the client has sent, without dot segments, and the path after rewrite names
-// the script. That path is decoded, but %2F stays unless the listener's path_normalization decodes slashes.
-// Each request has its own connection. A body without a length is held until it is complete. It gets 411 if it is
-// longer than 16 MiB, or if such bodies already take their share of memory. Mirrors and error pools still get HTTP.
+// FastCGI sends a route's requests to its pool by FastCGI, as for PHP-FPM. Scripts get the usual CGI variables (RFC
+// 3875) except AUTH_TYPE, and each header as HTTP_NAME. REQUEST_URI is what the client sent, without dot segments, and
+// the path after `rewrite` selects the script. That path is decoded, but %2F stays unless the listener's
+// path_normalization decodes slashes.
+//
+// Each request has its own connection. A body without a length is buffered until it is complete. It gets 411 if it is
+// larger than 16 MiB, or if such bodies already use their share of memory. Mirrors and error pools still get HTTP.
 type FastCGI struct {
-	// Root is the directory of the scripts on the servers. SCRIPT_FILENAME is this directory and the script's path.
+	// Root is the document root on the servers. SCRIPT_FILENAME is this directory followed by the script's path.
 	Root string `json:"root" required:"true" format:"directory" max:"4096"`
-	// Prefix is a beginning of the path for which Root stands, as with alias in nginx. Other paths get 404.
+	// Prefix is the path prefix that `root` replaces, like alias in nginx. Other paths get 404.
 	Prefix string `json:"prefix" format:"route_path"`
 	Index  string `json:"index" format:"token"` // the script for a path that ends with a slash, such as index.php
-	// PathInfo is RE2 for the whole decoded path, with two groups: the script's path and PATH_INFO, as in (.+?\.php)(/.*).
-	// If it does not match, the whole path names the script.
+	// PathInfo splits the whole decoded path by two groups, into the script's path and PATH_INFO, as in `(.+?\.php)(/.*)`.
+	// If it does not match, the whole path is the script.
 	PathInfo string `json:"path_info" format:"regexp"`
 	// LocalRoot is the directory in which the nodes have the same scripts. A request for a script that is not there
 	// gets 404.
 	LocalRoot string `json:"local_root" format:"directory" max:"4096"`
-	Fallback  string `json:"fallback" format:"route_path"` // the script that answers for one that is not in local_root
-	// RealPath makes the node resolve the symbolic links in Root, which must then exist on the nodes too. Use it if a link
-	// points to the present release, since PHP caches scripts by their names.
+	Fallback  string `json:"fallback" format:"route_path"` // the script that runs instead of one that is not in local_root
+	// RealPath makes the node resolve the symbolic links in `root`, which must then exist on the nodes too. Use it if a link
+	// points to the current release, since PHP caches scripts by their paths.
 	RealPath bool `json:"real_path"`
-	// Parameters add variables, or replace the usual ones. An empty value leaves a variable out.
+	// Parameters add CGI variables, or replace the usual ones, like fastcgi_param in nginx. An empty value omits a variable.
 	Parameters map[string]string `json:"parameters" keys:"cgi_variable" max:"100"`
 }
 
 // UWSGI sends a route's requests to its pool by the uwsgi protocol. PATH_INFO is the path after rewrite. The other
 // variables and the limits are those of FastCGI, without the variables about files.
 type UWSGI struct {
-	Modifier   int               `json:"modifier" range:"0..255"`                  // modifier1, which chooses the server's plugin; 0 is WSGI
-	Parameters map[string]string `json:"parameters" keys:"cgi_variable" max:"100"` // as in fastcgi
+	Modifier   int               `json:"modifier" range:"0..255"`                  // modifier1, which selects the server's plugin; 0 is WSGI
+	Parameters map[string]string `json:"parameters" keys:"cgi_variable" max:"100"` // CGI variables to add or replace, like uwsgi_param in nginx; an empty value omits a variable
 }
 
 // Parameters returns the variables that the route gives to servers of FastCGI or uwsgi, and the key for that protocol.

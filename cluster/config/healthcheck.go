@@ -10,72 +10,71 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/formats"
 )
 
-// HealthCheck is an active check of each server of a pool: a TCP connect, or the check that one of the keys
-// from http to command selects.
+// HealthCheck is an active health check of each server of a pool. It is a TCP connect, unless one of the keys from
+// `http` to `command` selects another kind.
 type HealthCheck struct {
-	HTTP     string         `json:"http" format:"path"`         // the path, with its query; uses the pool's HTTP version, or HTTP/1.1 with port or address
-	GRPC     *string        `json:"grpc" format:"grpc_service"` // grpc.health.v1; "" asks about the server as a whole
-	Postgres *PostgresCheck `json:"postgres"`
-	MySQL    *MySQLCheck    `json:"mysql"` // also for MariaDB
-	Redis    *RedisCheck    `json:"redis"`
-	SMTP     *SMTPCheck     `json:"smtp"`
-	LDAP     *LDAPCheck     `json:"ldap"`
-	DNS      *DNSCheck      `json:"dns"`               // over UDP
-	Dialogue []CheckLine    `json:"dialogue" max:"50"` // the data to send and to expect, in order
+	HTTP     string         `json:"http" format:"path"`         // an HTTP check of this path, which may have a query; it uses the pool's HTTP version, or HTTP/1.1 if `port` or `address` is set
+	GRPC     *string        `json:"grpc" format:"grpc_service"` // a gRPC health check (grpc.health.v1) of this service; "" checks the server as a whole
+	Postgres *PostgresCheck `json:"postgres"`                   // a PostgreSQL check, which can require a primary or a replica
+	MySQL    *MySQLCheck    `json:"mysql"`                      // a MySQL or MariaDB check, which can require a primary or a replica
+	Redis    *RedisCheck    `json:"redis"`                      // a Redis check, which can require a master or a replica
+	SMTP     *SMTPCheck     `json:"smtp"`                       // an SMTP check, with EHLO
+	LDAP     *LDAPCheck     `json:"ldap"`                       // an LDAP check, with an anonymous bind
+	DNS      *DNSCheck      `json:"dns"`                        // a DNS query over UDP
+	Dialogue []CheckLine    `json:"dialogue" max:"50"`          // a send/expect script over TCP, like tcp-check in HAProxy
 
-	// Command is a program on the node, with its arguments. It must be in the folder that check_commands of the
-	// node file names. A server passes if the program ends with status 0. Its environment has
-	// PHAROS_SERVER_ADDRESS and PHAROS_SERVER_PORT. For a unix socket, the address is its path and the port is
-	// empty.
+	// Command is an external check: a program on the node, with its arguments. It must be in the check_commands directory of
+	// the node file. A server passes if the program exits with status 0. Its environment has PHAROS_SERVER_ADDRESS and
+	// PHAROS_SERVER_PORT. For a unix socket, the address is its path and the port is empty.
 	Command []string `json:"command" max:"64" role:"arguments"`
 
-	Method  string            `json:"method" format:"method"`   // default GET; this key and those up to keep_alive are for HTTP only
-	Host    string            `json:"host" format:"host_field"` // default: the server's host name, or its address if it has none or one with an underscore
-	Headers map[string]string `json:"headers" keys:"request_header" format:"header_value" max:"64"`
-	// Send is the body of the request, such as a call of JSON-RPC. It needs a method such as POST. Name its
-	// Content-Type in headers.
+	Method string `json:"method" format:"method"` // the request method of an HTTP check; default: GET
+	// Host is the `Host` header of an HTTP check. Default: the server's host name, or its address if it has no name or one
+	// with an underscore.
+	Host    string            `json:"host" format:"host_field"`
+	Headers map[string]string `json:"headers" keys:"request_header" format:"header_value" max:"64"` // more request headers of an HTTP check
+	// Send is the request body of an HTTP check, such as a JSON-RPC call. It needs a method such as POST. Set its
+	// Content-Type in `headers`.
 	Send string `json:"send" max:"4096"`
-	// ExpectStatus are the statuses that pass, default 200. In a document a
-	// range such as "200-299" stands for all that are in it.
+	// ExpectStatus are the statuses that pass an HTTP check. Default: 200.
 	ExpectStatus []int `json:"expect_status" statuses:"true" empty:"ok"`
-	// DrainOn are statuses by which a server asks for no new work, as 404 does with HAProxy's
-	// disable-on-404. It keeps its sessions and connections, and gets new work again after one
-	// answer of expect_status, unless an operator drains it as well. While all servers of a pool
-	// ask for it, requests are refused.
+	// DrainOn are the statuses by which a server asks to be drained, like 404 with HAProxy's disable-on-404. It keeps its
+	// sessions and connections, and gets new traffic again after one response with expect_status, unless an operator has
+	// drained it too. While all servers of a pool ask for it, requests are refused.
 	DrainOn []int `json:"drain_on" statuses:"true"`
-	// ExpectHeaders are conditions on the header fields of the response, all of which must hold. If several fields
-	// have the same name, one match is enough.
+	// ExpectHeaders are conditions on the response headers of an HTTP check, all of which must match. If a header occurs
+	// several times, one match is enough.
 	ExpectHeaders []Condition `json:"expect_headers" max:"16"`
-	Body          string      `json:"body" format:"regexp"`     // RE2, found somewhere in the first 64 KiB of the body; absent: any body passes
-	NotBody       string      `json:"not_body" format:"regexp"` // RE2; the check fails if it is found there
-	// KeepAlive lets the checks of a healthy server use one connection until it is this old, which saves CPU time and TLS
-	// handshakes. During this time, the checks do not notice a server that accepts no new connections. Do not set it for servers
-	// that need a worker for each open connection. If the server has closed the connection, the check opens a new one.
-	// Such connections take at most half of a node's descriptors. Default: each check has its own connection.
+	Body          string      `json:"body" format:"regexp"`     // must match somewhere in the first 64 KiB of the response body of an HTTP check; default: any body passes
+	NotBody       string      `json:"not_body" format:"regexp"` // fails an HTTP check if it matches somewhere in the first 64 KiB of the response body
+	// KeepAlive lets the HTTP checks of a healthy server reuse one connection until it is this old, which saves CPU time and
+	// TLS handshakes. During this time, the checks do not notice a server that accepts no new connections. Do not set it for
+	// servers that need a worker for each open connection. If the server has closed the connection, the check opens a new
+	// one. Such connections use at most half of a node's file descriptors. Default: each check has its own connection.
 	KeepAlive time.Duration `json:"keep_alive" range:"1s..1h"`
 
-	// Port is where the check goes, such as Patroni's 8008 beside PostgreSQL. Another port or address counts as
-	// another service: the check uses neither the pool's send_proxy nor its tls there, unless it has a tls of its
-	// own. For a server with a unix socket, it is a port at 127.0.0.1. Default: the server's.
+	// Port is the port to check, such as Patroni's 8008 for PostgreSQL. Another port or address counts as another service:
+	// the check uses neither the pool's send_proxy nor its tls there, unless it has a tls of its own. For a server with a
+	// unix socket, it is a port at 127.0.0.1. Default: the server's port.
 	Port    uint16     `json:"port" range:"1..65535"`
-	Address netip.Addr `json:"address"` // the same for all servers of the pool; default: the server's
+	Address netip.Addr `json:"address"` // the IP address to check, the same for all servers of the pool; default: the server's address
 
-	TLS *CheckTLS `json:"tls"` // absent: as the pool's
+	TLS *CheckTLS `json:"tls"` // makes the check use TLS, even if the pool does not; default: the pool's tls
 
-	Interval     time.Duration `json:"interval" default:"2s" filled:"true" range:"50ms..1h"`
-	Timeout      time.Duration `json:"timeout" filled:"true" range:"1ms..10s"`        // default: the interval, at most 10s
-	Fall         int           `json:"fall" default:"3" filled:"true" range:"1..100"` // consecutive failures
-	Rise         int           `json:"rise" default:"5" filled:"true" range:"1..100"` // consecutive successes
-	FastInterval time.Duration `json:"fast_interval" range:"50ms..1h"`                // the interval while results contradict the server's current state; default: the interval
-	DownInterval time.Duration `json:"down_interval" range:"50ms..1h"`                // the interval while a server is unhealthy; default: the interval
+	Interval     time.Duration `json:"interval" default:"2s" filled:"true" range:"50ms..1h"` // the time between checks
+	Timeout      time.Duration `json:"timeout" filled:"true" range:"1ms..10s"`               // how long one check may take; default: `interval`, at most 10s
+	Fall         int           `json:"fall" default:"3" filled:"true" range:"1..100"`        // the unhealthy threshold: how many consecutive failures mark a server down
+	Rise         int           `json:"rise" default:"5" filled:"true" range:"1..100"`        // the healthy threshold: how many consecutive successes mark a server up again
+	FastInterval time.Duration `json:"fast_interval" range:"50ms..1h"`                       // the time between checks while results contradict the server's current state; default: `interval`
+	DownInterval time.Duration `json:"down_interval" range:"50ms..1h"`                       // the time between checks while a server is unhealthy; default: `interval`
 
-	// OnDown is what happens to the connections to a server that the check has found down. With close they are
-	// closed, so that clients reconnect, for example to the new primary of a database. Where the kernel forwards,
-	// the listener's server_down applies instead. Default: close with a check for the role primary or master, otherwise keep.
+	// OnDown is what happens to the open connections to a server that fails its health check. With kernel forwarding, the
+	// listener's forward.server_down applies instead. Default: close with a check for the role primary or master, otherwise
+	// keep.
 	OnDown OnDown `json:"on_down" words:"keep close"`
-	// OnFailback is what happens to the connections to backups when a primary server gets the traffic again. With
-	// close they are closed, so that clients do not go on writing to two databases. With balance active_passive, it applies to the
-	// connections to all servers but the active one. Default: close with that balance, otherwise keep.
+	// OnFailback is what happens to the open connections to backups when a primary server gets the traffic again. Close them
+	// so that clients do not write to two databases. With `balance: active_passive`, it applies to the connections to all
+	// servers but the active one. Default: close with active_passive, otherwise keep.
 	OnFailback OnDown `json:"on_failback" words:"keep close"`
 }
 
@@ -84,14 +83,14 @@ type OnDown string
 
 // The values of OnDown.
 const (
-	OnDownKeep  OnDown = "keep" // the connections stay, since the server may work although its checks fail
-	OnDownClose OnDown = "close"
+	OnDownKeep  OnDown = "keep"  // the connections stay open
+	OnDownClose OnDown = "close" // the connections are closed, so that clients reconnect, for example to the new primary of a database
 )
 
 // CheckTLS makes the check use TLS, even if the pool does not.
 type CheckTLS struct {
-	ServerName         string `json:"server_name" format:"host"`
-	InsecureSkipVerify bool   `json:"insecure_skip_verify"`
+	ServerName         string `json:"server_name" format:"host"` // the server name (SNI) that is sent, and verified in the server's certificate
+	InsecureSkipVerify bool   `json:"insecure_skip_verify"`      // skips the verification of the server's certificate
 }
 
 // StatusRange is a range of HTTP statuses, both ends included.
@@ -231,15 +230,16 @@ func checkStatuses(c *Checker, p string, list []int) {
 	}
 }
 
-// Agent is a program on each server that reports how much traffic the server wants. Each node connects to it
-// and reads one line in the format of HAProxy's agent-check. 75% or weight:3 sets the server's weight, and
-// maxconn:30 its max_requests. After drain, the server keeps only its existing sessions, and maint disables
-// it; ready ends both states. down, fail or stopped disables it until the agent sends up. Settings that a line
-// does not mention stay unchanged, also while the agent does not answer. A node forgets them when it restarts.
-// An agent cannot enable a server that its health check or an operator has disabled.
+// Agent is a program on each server that reports how much traffic the server wants. Each node connects to it and reads
+// one line in the format of HAProxy's agent-check. `75%` or `weight:3` sets the server's weight, and `maxconn:30` its
+// max_requests. After `drain`, the server keeps only its existing sessions, and `maint` disables it; `ready` ends both
+// states. `down`, `fail` or `stopped` disables it until the agent sends `up`.
+//
+// Settings that a line does not mention stay unchanged, also while the agent does not respond. A node forgets them when
+// it restarts. An agent cannot enable a server that its health check or an operator has disabled.
 type Agent struct {
-	// Port is where the agent listens. Its address is that of the server's health check.
+	// Port is the port on which the agent listens. Its address is that of the server's health check.
 	Port     uint16        `json:"port" required:"true" range:"1..65535"`
-	Interval time.Duration `json:"interval" default:"2s" range:"50ms..1h"` // also the timeout, up to 10s
-	Send     string        `json:"send" max:"4096"`                        // text that the agent gets first; in double quotes, \n ends a line
+	Interval time.Duration `json:"interval" default:"2s" range:"50ms..1h"` // the time between queries, which is also their timeout, up to 10s
+	Send     string        `json:"send" max:"4096"`                        // a string to send to the agent first; in double quotes, \n ends a line
 }

@@ -41,7 +41,7 @@ type DatabaseRole string
 
 // The roles.
 const (
-	RolePrimary DatabaseRole = "primary" // the server takes writes
+	RolePrimary DatabaseRole = "primary" // the server accepts writes
 	RoleReplica DatabaseRole = "replica" // the server is read-only
 )
 
@@ -50,37 +50,39 @@ type PostgresCheck struct {
 	// User is the user name that the check sends. The server logs an error if pg_hba.conf has no rule for it, or
 	// if the rule is trust and there is no such user.
 	User string `json:"user" default:"postgres" format:"token" max:"63"`
-	// Password is that of the user, which needs no privileges: CREATE USER pharos PASSWORD '...'. It is kept encrypted. The login
-	// uses TLS if the server offers it.
+	// Password is the password of `user`, which needs no privileges: `CREATE USER pharos PASSWORD '...'`. The login uses TLS
+	// if the server offers it.
 	Password Secret `json:"password" max:"1024"`
 	Database string `json:"database" format:"token" max:"63"` // the database to log in to; default postgres
-	// Role is the role that the server must have, by pg_is_in_recovery(). Absent: any, but with balance active_passive, a server
-	// fails if it lets the check log in and is a standby.
+	// Role is the role that the server must have, according to pg_is_in_recovery(). Without it, any role passes, except that
+	// with `balance: active_passive`, a standby fails if it lets the check log in.
 	Role DatabaseRole `json:"role" words:"primary replica"`
 }
 
-// MySQLCheck waits for the greeting, and for the answer to a login. A TCP check does harm: a server
-// counts connections that end before a login, and after max_connect_errors of them it refuses the
-// node's address, and so all clients.
+// MySQLCheck waits for the server's greeting, and for its response to a login. Do not use a plain TCP check instead: a
+// server counts connections that end before a login, and after max_connect_errors of them it blocks the node's address,
+// and with it all clients.
 type MySQLCheck struct {
-	// User is a user without a password, which needs no privileges: CREATE USER pharos. Absent: a refused login
+	// User is a user without a password, which needs no privileges: `CREATE USER pharos`. Without it, a refused login
 	// passes, but the server may log each one.
 	User string `json:"user" format:"token" max:"32"`
-	// Role is the role that the server must have, by its variable read_only. It needs a user. Absent: any, but with balance
-	// active_passive, a server fails if it lets the check log in and is read-only.
+	// Role is the role that the server must have, according to its read_only variable. It needs `user`. Without it, any role
+	// passes, except that with `balance: active_passive`, a read-only server fails if it lets the check log in.
 	Role DatabaseRole `json:"role" words:"primary replica"`
 }
 
-// RedisCheck sends PING and INFO. A replica fails until it has received its master's data. A server that requires a password
-// tells nothing without it, and passes unless the check has a role.
+// RedisCheck sends PING and INFO. A replica fails until it has received its master's data. If the server requires a
+// password and the check has none, the server passes, unless the check has a role.
 type RedisCheck struct {
-	Role     string `json:"role" words:"master replica"` // the role that the server must have. Absent: any, but with balance active_passive, a replica fails
-	Password Secret `json:"password" max:"1024"`         // as in requirepass; it is kept encrypted
+	// Role is the role that the server must have. Without it, any role passes, except that with `balance: active_passive`, a
+	// replica fails.
+	Role     string `json:"role" words:"master replica"`
+	Password Secret `json:"password" max:"1024"` // the server's password, as in requirepass
 }
 
-// SMTPCheck waits for the greeting 220, and for the answer 250 to EHLO.
+// SMTPCheck waits for the 220 greeting, and for a 250 response to EHLO.
 type SMTPCheck struct {
-	Hello string `json:"hello" default:"localhost" format:"host"` // the name after EHLO
+	Hello string `json:"hello" default:"localhost" format:"host"` // the host name that is sent with EHLO
 }
 
 // LDAPCheck binds anonymously. A server that requires a name, a password or encryption passes as well.
@@ -88,18 +90,18 @@ type LDAPCheck struct{}
 
 // DNSCheck sends a query over UDP.
 type DNSCheck struct {
-	Name  string `json:"name" format:"host"`                                             // default: the root
-	Type  string `json:"type" words:"A AAAA CNAME MX NS PTR SOA SRV TXT"`                // default A, or NS for the root
+	Name  string `json:"name" format:"host"`                                             // the domain name to query; default: the root zone
+	Type  string `json:"type" words:"A AAAA CNAME MX NS PTR SOA SRV TXT"`                // the record type to query; default: A, or NS for the root zone
 	RCode string `json:"rcode" words:"NOERROR FORMERR SERVFAIL NXDOMAIN NOTIMP REFUSED"` // the response code that passes; default: all but SERVFAIL
 }
 
-// CheckLine is one step of a dialogue, with one of these keys. An answer is matched as it comes, until the
-// next step that sends, the timeout, or 16 KiB.
+// CheckLine is one step of a send/expect script, with one of these keys. The response is matched as it arrives, until
+// the next step that sends, the timeout, or 16 KiB.
 type CheckLine struct {
-	Send      string `json:"send" max:"4096"`        // text; in double quotes, \r\n ends a line
-	SendHex   string `json:"send_hex" max:"12288"`   // bytes, such as 0d 0a
-	Expect    string `json:"expect" format:"regexp"` // RE2, found somewhere in the answer; ^ and $ match at each line
-	ExpectHex string `json:"expect_hex" max:"12288"` // bytes that must be in the answer
+	Send      string `json:"send" max:"4096"`        // a string to send; in double quotes, \r\n ends a line
+	SendHex   string `json:"send_hex" max:"12288"`   // bytes to send, in hexadecimal, such as 0d 0a
+	Expect    string `json:"expect" format:"regexp"` // must match somewhere in the response; ^ and $ match at each line
+	ExpectHex string `json:"expect_hex" max:"12288"` // bytes that must be in the response, in hexadecimal
 }
 
 // Sends returns the bytes that the step sends.

@@ -13,11 +13,11 @@ type Protocol string
 
 // The protocols.
 const (
-	ProtocolTCP   Protocol = "tcp"
-	ProtocolUDP   Protocol = "udp"
-	ProtocolTLS   Protocol = "tls" // passed through, routed by the server name that the client asks for
-	ProtocolHTTP  Protocol = "http"
-	ProtocolHTTPS Protocol = "https"
+	ProtocolTCP   Protocol = "tcp"   // a TCP proxy, which can also terminate TLS
+	ProtocolUDP   Protocol = "udp"   // a UDP proxy
+	ProtocolTLS   Protocol = "tls"   // TLS passthrough, routed by the server name (SNI)
+	ProtocolHTTP  Protocol = "http"  // an HTTP reverse proxy, also for WebSockets and gRPC
+	ProtocolHTTPS Protocol = "https" // the same with TLS termination
 )
 
 // HTTP reports whether the proxy reads HTTP requests, and not only bytes.
@@ -32,145 +32,150 @@ func (p Protocol) known() bool {
 	return false
 }
 
-// Listener accepts connections on one port of a VIP, on each of its addresses. Two listeners cannot share a
-// port of a VIP, unless exactly one of them is udp.
+// Listener is a frontend: it accepts connections on one port of a VIP, on each of its addresses. Two listeners cannot
+// share a port of a VIP, unless exactly one of them is udp.
 type Listener struct {
-	Name     string   `json:"name" required:"true" format:"name"`
-	VIP      string   `json:"vip" required:"true" ref:"vips"`
-	Port     uint16   `json:"port" required:"true" range:"1..65535"`
-	Protocol Protocol `json:"protocol" required:"true" words:"tcp udp tls http https" role:"protocol"`
-	// Pool gets the traffic that matches no route or server name. It is optional if the listener has routes,
-	// server names or RedirectHTTPS. Without it, unmatched requests get 404, and unmatched connections on tls are
-	// closed. On tls, it is also optional if Others handles encrypted connections.
+	Name     string   `json:"name" required:"true" format:"name"`                                      // the listener's name in commands, logs and metrics
+	VIP      string   `json:"vip" required:"true" ref:"vips"`                                          // the VIP to listen on
+	Port     uint16   `json:"port" required:"true" range:"1..65535"`                                   // the port to listen on
+	Protocol Protocol `json:"protocol" required:"true" words:"tcp udp tls http https" role:"protocol"` // the protocol that clients use
+	// Pool is the default pool (default backend), for traffic that matches no route or server name. It is optional if the
+	// listener has routes, server_names or redirect_https. Without it, unmatched requests get 404, and unmatched connections
+	// on tls are closed. On tls, it is also optional if `others` handles TLS connections.
 	Pool        string       `json:"pool" ref:"pools"`
-	ServerNames []ServerName `json:"server_names" for:"tls" max:"10000"`
-	// ConnectionRoutes are tried in their order, before ServerNames, FirstBytes and Pool. Pool may be absent then.
-	// They do not apply to the clients that Others hands to another listener.
+	ServerNames []ServerName `json:"server_names" for:"tls" max:"10000"` // SNI routing: selects the pool by the server name that the client requests
+	// ConnectionRoutes select the pool by the client's address, by SNI or by the health of pools. They are tried in order,
+	// before server_names, first_bytes and `pool`, which is then optional. They do not apply to the clients that `others`
+	// passes to another listener.
 	ConnectionRoutes []ConnectionRoute `json:"connection_routes" for:"tcp tls" max:"1000"`
-	// WithoutTLS says what happens to clients that begin with another protocol, or send no complete ClientHello
-	// for 10 s. With serve, Pool gets them, so that SSH or a VPN can share the port. The listeners in Others take
+	// WithoutTLS is what happens to clients that start with another protocol than TLS, or send no complete ClientHello for
+	// 10 s. With serve, they go to `pool`, so that SSH or a VPN can share the port. The listeners in `others` take
 	// precedence.
 	WithoutTLS WithoutTLS `json:"without_tls" default:"refuse" for:"tls" words:"refuse serve"`
-	// FirstBytes chooses the pool by what a client sends first. Pool may be absent then.
+	// FirstBytes selects the pool by the first bytes that a client sends (protocol detection). `pool` is then optional.
 	FirstBytes *FirstBytes `json:"first_bytes" for:"tcp"`
-	// Datagrams ends flows after a number of datagrams. Without it, a flow lasts until timeouts.idle.
+	// Datagrams ends UDP flows after a number of datagrams. Without it, a flow lasts until timeouts.idle.
 	Datagrams *Datagrams `json:"datagrams" for:"udp"`
-	// TLS is required on https. On tcp, the nodes decrypt what clients send, and encrypt it again for servers
-	// whose pool has tls. Clients must encrypt from their first byte, as those of Redis, MQTT and SMTP on port 465
-	// do, and those of PostgreSQL 17 with sslnegotiation=direct (set alpn to postgresql). There is no STARTTLS, no
-	// SSLRequest of PostgreSQL and no upgrade of MySQL. For such clients, leave tls out here and in the pool:
-	// their encryption then passes through to the servers.
+	// TLS configures TLS termination (SSL offloading), and is required on https. On tcp, the nodes decrypt what clients
+	// send, and encrypt it again if the pool has tls. Clients must use TLS from their first byte, as do those of Redis,
+	// MQTT, SMTP on port 465, and PostgreSQL 17 with sslnegotiation=direct (set alpn to postgresql). STARTTLS, PostgreSQL's
+	// SSLRequest and MySQL's TLS upgrade are not supported. For such clients, omit tls here and in the pool: their TLS then
+	// passes through to the servers.
 	TLS  *ListenerTLS `json:"tls" for:"tcp https"`
-	HSTS *HSTS        `json:"hsts" for:"https"`
-	// RedirectHTTPS redirects requests that match no route. It is used instead of Pool.
+	HSTS *HSTS        `json:"hsts" for:"https"` // adds the Strict-Transport-Security (HSTS) header to responses
+	// RedirectHTTPS redirects requests that match no route from HTTP to HTTPS. It is used instead of `pool`.
 	RedirectHTTPS *RedirectHTTPS `json:"redirect_https" for:"http"`
-	HTTP2         *bool          `json:"http2" default:"true" for:"http https"` // by ALPN on https, by prior knowledge on http (RFC 9113 3.3)
-	// TrustedSources are proxies in front of this one that report the client's address, scheme, host and port. Their
-	// X-Forwarded-*, Forwarded and X-Real-IP headers are trusted and passed to the servers; of X-Forwarded-Proto and -Host, only
-	// the last value. Redirects, auth.forward, FastCGI, uwsgi and variables use the reported scheme, host and port. Routes match Host,
-	// and a reported host is not used if it would lead to another route. From all other sources these headers are removed, except for
-	// X-Forwarded-For: it is passed on, and always ends with the address that this node saw.
+	HTTP2         *bool          `json:"http2" default:"true" for:"http https"` // accepts HTTP/2: by ALPN on https, and by prior knowledge (h2c, RFC 9113 3.3) on http
+	// TrustedSources are the trusted proxies in front of this one, such as a CDN, which report the real client IP, scheme,
+	// host and port. Their X-Forwarded-*, Forwarded and X-Real-IP headers are trusted and passed to the servers; of
+	// X-Forwarded-Proto and -Host, only the last value. Redirects, auth.forward, FastCGI, uwsgi and variables use the
+	// reported scheme, host and port. Routes match the `Host` header, and a reported host is not used if it would select
+	// another route. From all other sources, these headers are removed, except for X-Forwarded-For: it is forwarded, and
+	// always ends with the address that this node saw.
 	TrustedSources []netip.Prefix `json:"trusted_sources" for:"http https" max:"1000"`
-	// ClientAddressHeader is the header field in which trusted_sources report the client, such as X-Real-IP or
-	// CF-Connecting-IP. The last address in it counts; without a valid one, the proxy itself is the client. By default,
-	// the client is the last address in X-Forwarded-For that is not one of trusted_sources. Servers get the result in X-Real-IP.
+	// ClientAddressHeader is the header in which trusted_sources report the real client IP, such as X-Real-IP or
+	// CF-Connecting-IP. The last address in it counts; without a valid one, the proxy itself is the client. Servers get the
+	// result in X-Real-IP. Default: the last address in X-Forwarded-For that is not in trusted_sources.
 	ClientAddressHeader string `json:"client_address_header" for:"http https" format:"token"`
-	// RequestID gives each request an ID, which is sent as X-Request-ID to the server and the client, and logged
-	// as fields.request_id. With new, the node generates the ID, unless one of trusted_sources sent one. With
-	// keep, any client's ID is kept if it has at most 128 letters, digits and characters of -_.~+/=:@.
-	RequestID   RequestID   `json:"request_id" for:"http https" words:"new keep"`
-	Forwarded   bool        `json:"forwarded" for:"http https"`          // Forwarded (RFC 7239) is sent as well
-	Via         string      `json:"via" for:"http https" format:"token"` // the pseudonym in Via (RFC 9110 7.6.3); absent: none is sent
+	// RequestID gives each request a request ID (correlation ID), which is sent as X-Request-ID to the server and the
+	// client, and logged as fields.request_id. With new, the node generates the ID, unless one of trusted_sources sent one.
+	// With keep, any client's ID is kept if it has at most 128 letters, digits and characters of `-_.~+/=:@`.
+	RequestID RequestID `json:"request_id" for:"http https" words:"new keep"`
+	Forwarded bool      `json:"forwarded" for:"http https"`          // sends the Forwarded header (RFC 7239) to servers, in addition to X-Forwarded-For
+	Via       string    `json:"via" for:"http https" format:"token"` // the proxy's name (pseudonym) in the Via header (RFC 9110 7.6.3); default: no Via header is added
+	// Underscores is what happens to a request header whose name has an underscore, a dot or any other punctuation but
+	// hyphens. Servers that turn header names into variables cannot distinguish those characters from a hyphen.
 	Underscores Underscores `json:"underscores" default:"drop" for:"http https" words:"drop keep refuse"`
-	Limits      Limits      `json:"limits" for:"http https"`
-	// HalfClose still sends the response to HTTP/1.1 clients that close their sending side after the request. A
-	// client that has disconnected looks the same, so it then keeps its place in a queue and keeps its server
-	// busy.
+	Limits      Limits      `json:"limits" for:"http https"` // the maximum size of request headers and bodies
+	// HalfClose still sends the response to HTTP/1.1 clients that close their sending side after the request. A client that
+	// has disconnected looks the same, so it then keeps its place in a queue and keeps its server busy.
 	HalfClose bool `json:"half_close" for:"http https"`
-	// WaitForBody says which requests get a server only when their body has come, or 16 KiB of it. So clients that send
-	// slowly keep no server busy. With known_length, bodies without Content-Length, calls of gRPC and requests with
-	// "Expect: 100-continue" go on at once. With always, these wait too, which stops streams whose client waits for the server
-	// in between. Tunnels that send a false length, such as RPC over HTTP, need never.
+	// WaitForBody is request buffering: it selects the requests that go to a server only after their body, or 16 KiB of it,
+	// has arrived. So slow clients do not keep a server busy. With known_length, bodies without Content-Length, gRPC calls
+	// and requests with "Expect: 100-continue" are forwarded at once. With always, these wait too, which stalls streams
+	// whose client waits for the server in between. Tunnels that send a false length, such as RPC over HTTP, need `never`.
 	WaitForBody WaitForBody `json:"wait_for_body" default:"known_length" for:"http https" words:"known_length always never"`
-	// AddContentLength waits for the whole body of a request that has no length, and sends it with Content-Length, as nginx
-	// does. Some servers, such as Django with WSGI, read a chunked body as empty. This applies whatever wait_for_body says, so turn it
-	// off on routes whose clients stream. The body stays chunked for gRPC, if it has trailers, if it is longer than 16 MiB, or if
-	// it is longer than 16 KiB while such bodies take their share of memory. The node logs the last two cases. A mirror's copy is
-	// always chunked.
+	// AddContentLength buffers the whole body of a request that has no length, and sends it with Content-Length, as nginx
+	// does. Some servers, such as Django with WSGI, read a chunked body as empty. This applies regardless of wait_for_body,
+	// so turn it off on routes whose clients stream. The body stays chunked for gRPC, if it has trailers, if it is larger
+	// than 16 MiB, or if it is larger than 16 KiB while such bodies already use their share of memory. The node logs the
+	// last two cases. A mirror's copy is always chunked.
 	AddContentLength bool `json:"add_content_length" for:"http https"`
-	// GreedyClients says what happens to a client that suddenly sends most of the requests, and makes the other clients wait twice
-	// as long as usual. With pace, its requests wait for their turn, and none is refused. With serve, it is served as fast as
-	// possible. Proxies in accept_proxy or trusted_sources, and clients in client_limit.exempt, are never paced.
+	// GreedyClients is what happens to a client that suddenly sends most of the requests, and makes the other clients wait
+	// twice as long as usual. With pace, its requests are throttled, but none is refused. With serve, it is served as fast
+	// as possible. Proxies in accept_proxy or trusted_sources, and clients in client_limit.exempt, are never throttled.
 	GreedyClients GreedyClients `json:"greedy_clients" default:"pace" for:"http https" words:"pace serve"`
 	// UTF8Targets accepts requests whose path or query has unencoded non-ASCII characters. Servers get them
 	// percent-encoded, as the standard requires.
 	UTF8Targets bool `json:"utf8_targets" for:"http https"`
-	// Others are listeners that serve clients who speak another protocol on this port. They keep their own ports and
-	// settings. The clients of this port pass its allow, deny, direct_clients, client_limit and accept_rates, and then those of
-	// the other listener. To refuse only this listener's own clients, use connection_routes or routes.
+	// Others passes clients that use another protocol on this port to other listeners (port sharing). Those keep their own
+	// ports and settings. The clients of this port must pass its `allow`, `deny`, direct_clients, client_limit and
+	// accept_rates, and then those of the other listener. To refuse only this listener's own clients, use connection_routes
+	// or `routes`.
 	Others *Others `json:"others" for:"tcp tls http https"`
-	// AcceptProxy are the sources that must begin with a PROXY protocol header.
+	// AcceptProxy accepts the PROXY protocol from these networks, whose connections must then start with a PROXY header.
 	AcceptProxy []netip.Prefix `json:"accept_proxy" for:"tcp tls http https" max:"1000"`
-	// DirectClients says what happens to clients that bypass the proxies in front. With refuse, only the sources in
+	// DirectClients is what happens to clients that bypass the proxies in front. With refuse, only the sources in
 	// accept_proxy may connect or, without that key, those in trusted_sources. All other new connections are reset.
 	DirectClients DirectClients `json:"direct_clients" default:"serve" for:"tcp tls http https" words:"serve refuse"`
-	// Allow are the networks whose clients are served; all others are refused then. With deny as well, the
-	// smallest network that contains the client decides, so that each list can have exceptions from the other;
-	// where both have the same network, deny wins. Behind proxies in accept_proxy or trusted_sources, the client
-	// that they name is the one that counts.
+	// Allow is an IP allowlist (ACL): clients in these networks are served, and all others are refused. Together with
+	// `deny`, the smallest network that contains the client decides, so each list can have exceptions to the other. If both
+	// have the same network, `deny` wins. Behind proxies in accept_proxy or trusted_sources, the client address that they
+	// report is checked.
 	Allow []netip.Prefix `json:"allow" max:"10000"`
-	// Deny are the networks whose clients are refused.
+	// Deny is an IP denylist (blocklist): clients in these networks are refused.
 	Deny []netip.Prefix `json:"deny" max:"10000"`
-	// AllowFiles are files on the nodes with more networks for allow, up to 5 million. They have one network per
-	// line, such as 10.0.0.0/8, 192.0.2.7 or 192.0.2.1-192.0.2.9, and comments after # or ;. A change takes effect
-	// within seconds. If a line is invalid, the nodes report it and keep the last good version.
+	// AllowFiles are files on the nodes with more networks for `allow`, up to 5 million. They have one network per line,
+	// such as 10.0.0.0/8, 192.0.2.7 or 192.0.2.1-192.0.2.9, and comments after `#` or `;`. A changed file is reloaded within
+	// seconds. If a line is invalid, the nodes report it and keep the last good version.
 	AllowFiles []string `json:"allow_files" format:"file" max:"16"`
-	// DenyFiles are files with more networks for deny, in the same format as allow_files.
+	// DenyFiles are files with more networks for `deny`, in the same format as allow_files.
 	DenyFiles   []string     `json:"deny_files" format:"file" max:"16"`
-	ClientLimit *ClientLimit `json:"client_limit"`
-	// AcceptRates delay new connections beyond a rate. A connection passes them in this order, so list the listener's own
-	// rate before a zone that it shares.
+	ClientLimit *ClientLimit `json:"client_limit"` // a rate limit or connection limit for each client, across all nodes
+	// AcceptRates throttle new connections from all clients together. A connection passes them in this order, so list the
+	// listener's own rate before a zone that it shares.
 	AcceptRates []AcceptRate `json:"accept_rates" for:"tcp tls http https" max:"4"`
-	// Dataplane selects whether the process or the kernel carries the traffic to the servers. If the kernel does
-	// not support a setting, kernel refuses the configuration, and auto falls back to user.
+	// Dataplane selects whether the user-space proxy or the kernel carries the traffic to the servers. If kernel forwarding
+	// does not support a setting, `kernel` rejects the configuration, and `auto` falls back to `user`.
 	Dataplane  Dataplane        `json:"dataplane" default:"user" for:"tcp udp" words:"user kernel auto"`
-	Forward    Forward          `json:"forward" for:"tcp udp"` // works with dataplane kernel or auto
-	Timeouts   ListenerTimeouts `json:"timeouts"`
-	AccessLog  *bool            `json:"access_log"` // default true on http and https, false on others
-	Tracing    *Traced          `json:"tracing" for:"http https"`
-	Auth       *Auth            `json:"auth" for:"http https"`
-	Compress   *Compress        `json:"compress" for:"http https"`
-	WAF        *WAF             `json:"waf" for:"http https"`
-	ErrorPages []ErrorPage      `json:"error_pages" for:"http https" max:"100"` // replace the errors that the proxy itself generates
-	// FailureHeaders are added to the errors that the proxy itself generates, such as 401, 413, 429 and 502. That includes
-	// respond and auth.forward with a status from 400 on. With the fields of CORS, scripts in a browser can read these statuses.
-	// A field that the response already has stays as it is, such as Cache-Control. The values may have the variables of routes,
-	// and $ is written as $$. A request that cannot be parsed gets none of these fields.
+	Forward    Forward          `json:"forward" for:"tcp udp"`                  // the settings for kernel forwarding (NAT, DSR or tunnel); it needs `dataplane: kernel` or `auto`
+	Timeouts   ListenerTimeouts `json:"timeouts"`                               // the client-side timeouts
+	AccessLog  *bool            `json:"access_log"`                             // writes this listener's requests or connections to the access log; default: true on http and https, otherwise false
+	Tracing    *Traced          `json:"tracing" for:"http https"`               // overrides the cluster's tracing for this listener
+	Auth       *Auth            `json:"auth" for:"http https"`                  // requires authentication: basic, JWT, forward auth or client certificates (mTLS)
+	Compress   *Compress        `json:"compress" for:"http https"`              // compresses responses with gzip, Brotli or zstd
+	WAF        *WAF             `json:"waf" for:"http https"`                   // the web application firewall, with the OWASP Core Rule Set
+	ErrorPages []ErrorPage      `json:"error_pages" for:"http https" max:"100"` // custom error pages for the errors that the proxy itself generates
+	// FailureHeaders are headers to add to the errors that the proxy itself generates, such as 401, 413, 429 and 502. That
+	// includes `respond` and auth.forward with a status of 400 or above. With CORS headers, scripts in a browser can read
+	// these statuses. A header that the response already has, such as Cache-Control, stays unchanged. The values can use
+	// variables, and `$` is written as `$$`. A request that cannot be parsed gets none of these headers.
 	FailureHeaders map[string]string `json:"failure_headers" for:"http https" keys:"response_header" max:"64"`
-	// UnreachableStatus is the status that clients get if no connection to a server can be made. HAProxy answers
-	// 503 then. Without it, the status is 502, or 504 after the pool's connect timeout, as in nginx.
+	// UnreachableStatus is the status that clients get if no connection to a server can be made. HAProxy uses 503. Default:
+	// 502, or 504 after the pool's connect timeout, as in nginx.
 	UnreachableStatus int `json:"unreachable_status" for:"http https" range:"502..504"`
-	// PathNormalization says what happens to paths that servers interpret in different ways, such as //admin,
-	// /a%2Fb and /a;b. Other percent-encodings and dot segments are always resolved before routes are compared,
-	// and servers get the path without its dot segments. With strict, such a path gets 400 if
-	// its interpretations match different routes. With the other values, one interpretation selects the route.
-	// With any value, a path gets 400 if another interpretation is behind a guard that the request does not pass,
-	// or matches no route and gets 404. It also gets 400 if it leads out of a route with rewrite.path, as /api/..;/a does.
-	// Another pool or a redirect does not count as a protection. No value compares the bytes as they were sent, as
-	// HAProxy does, since /%61dmin would then bypass a route that refuses /admin.
+	// PathNormalization is what happens to paths that servers interpret in different ways, such as //admin, /a%2Fb and /a;b.
+	// Other percent-encodings and dot segments are always resolved before routes are matched, and servers get the path
+	// without its dot segments. With strict, such a path gets 400 if its interpretations match different routes. With the
+	// other values, one interpretation selects the route. With any value, a path gets 400 if another interpretation is
+	// behind a guard that the request does not pass, or matches no route and would get 404. It also gets 400 if it escapes
+	// from a route with rewrite.path, as /api/..;/a does. Another pool or a redirect does not count as a guard. No value
+	// compares the raw bytes, as HAProxy does, since /%61dmin would then bypass a route that refuses /admin.
 	PathNormalization PathNormalization `json:"path_normalization" default:"strict" for:"http https" words:"strict keep_slashes decode_slashes merge_slashes"`
-	// RouteOrder says which one of several routes that match a request applies.
+	// RouteOrder is the route precedence: which route wins if several match a request.
 	RouteOrder RouteOrder `json:"route_order" default:"specific" for:"http https" words:"specific listed"`
-	Routes     []Route    `json:"routes" for:"http https" max:"10000" role:"children"`
+	Routes     []Route    `json:"routes" for:"http https" max:"10000" role:"children"` // the routing rules, which match requests by host, path, headers and more
 }
 
-// Datagrams says when a UDP flow is complete. The client's next datagram then begins a new flow, which may get another server.
+// Datagrams sets when a UDP flow (session) is complete. The client's next datagram then starts a new flow, which may go
+// to another server.
 type Datagrams struct {
-	// Requests is how many datagrams of a client one flow takes. With 1, each datagram is balanced on its own. By default, there is no limit.
+	// Requests is how many datagrams from the client belong to one flow. With 1, each datagram is balanced separately.
+	// Default: no limit.
 	Requests int `json:"requests" range:"1..1000000000"`
-	// Responses is how many datagrams a server sends for each one that it gets: 1 for DNS and NTP, and 0 for syslog. A flow ends
-	// when it has taken its requests, and all responses have come. Later ones are lost. With 0, a flow does not wait for an
-	// ICMP error either, so the pool needs a health check.
+	// Responses is how many datagrams a server sends for each one that it gets: 1 for DNS and NTP, and 0 for syslog. A flow
+	// ends when it has all its requests and responses. Later responses are lost. With 0, a flow does not wait for an ICMP
+	// error either, so the pool needs a health check.
 	Responses *int `json:"responses" range:"0..1000"`
 }
 
@@ -194,8 +199,8 @@ type RouteOrder string
 
 // The values of RouteOrder.
 const (
-	RouteOrderSpecific RouteOrder = "specific" // the most specific one, wherever it is in the document; the guards of the others apply too, unless it lies entirely inside them
-	RouteOrderListed   RouteOrder = "listed"   // the first one in the document, as in HAProxy
+	RouteOrderSpecific RouteOrder = "specific" // the most specific route wins, wherever it is in the document; the guards of the other matching routes apply too, unless it lies entirely inside them
+	RouteOrderListed   RouteOrder = "listed"   // the first matching route in the document wins, as in HAProxy
 )
 
 // PathNormalization says which interpretation of a path selects its route.
@@ -215,8 +220,8 @@ type Underscores string
 
 // The values of Underscores.
 const (
-	UnderscoresDrop   Underscores = "drop"
-	UnderscoresKeep   Underscores = "keep"   // many servers read a client's X_Real_IP as X-Real-IP; only the fields in which auth names the user are removed in both spellings
+	UnderscoresDrop   Underscores = "drop"   // the header is removed
+	UnderscoresKeep   Underscores = "keep"   // the header is forwarded, although many servers read a client's X_Real_IP as X-Real-IP; only the headers in which auth passes the user are removed in both spellings
 	UnderscoresRefuse Underscores = "refuse" // the request is refused with 400
 )
 
@@ -241,38 +246,38 @@ const (
 	RequestIDKeep RequestID = "keep"
 )
 
-// ListenerTLS is how a listener speaks TLS.
+// ListenerTLS configures TLS termination on a listener, and client certificates (mTLS).
 type ListenerTLS struct {
-	// Certificates are chosen by the server name that the client asks for. The first is for clients that send no
-	// name, or a name that matches no certificate.
+	// Certificates are the certificates to present, which are selected by SNI. The first is the default, for clients that
+	// send no name, or a name that matches no certificate.
 	Certificates []string `json:"certificates" required:"true" ref:"certificates" least:"name at least one certificate" max:"1000"`
 	// StrictSNI fails the handshake of clients whose server name matches no certificate, so that a scan of the VIP
 	// reveals none. Only the DNS names among a certificate's subject alternative names count. Clients that connect by IP address
 	// send no name, so they are refused.
 	StrictSNI  bool       `json:"strict_sni"`
-	MinVersion TLSVersion `json:"min_version" default:"1.2" words:"1.2 1.3"`
-	// Ciphers are the cipher suites for TLS 1.2, by their IANA names. The suites of TLS 1.3 cannot be chosen.
-	// Absent: Go's own choice.
+	MinVersion TLSVersion `json:"min_version" default:"1.2" words:"1.2 1.3"` // the minimum TLS version
+	// Ciphers are the cipher suites for TLS 1.2, by their IANA names. The suites of TLS 1.3 are not configurable. Default:
+	// Go's default suites.
 	Ciphers []string `json:"ciphers" format:"cipher" max:"32"`
-	// ALPN are the protocols within TLS that clients may ask for (RFC 7301), in order of
-	// preference: mqtt or postgresql, for example. A client that asks for others only is
-	// refused. Servers with TLS are offered the one that was chosen. Absent: none.
+	// ALPN lists the application protocols that clients may negotiate (RFC 7301), in order of preference, such as mqtt or
+	// postgresql. A client that offers only other protocols is refused. Servers with TLS are offered the negotiated one.
+	// Default: none.
 	ALPN        []string   `json:"alpn" for:"tcp" format:"alpn" max:"32"`
-	PostQuantum *bool      `json:"post_quantum" default:"true"` // X25519MLKEM768 is offered
-	ClientAuth  ClientAuth `json:"client_auth" default:"none" words:"none optional require"`
-	ClientCA    string     `json:"client_ca" format:"certificates" max:"1048576"` // PEM; with client_auth
-	// ClientCRL are revocation lists (RFC 5280 5) in PEM. Each authority of client_ca that has issued certificates
-	// of clients needs one: else these are refused. A list applies to new connections, resumed sessions, and
-	// requests on existing connections. A list whose next update is overdue stays in use, and pharos status warns
-	// of it.
+	PostQuantum *bool      `json:"post_quantum" default:"true"`                              // offers the post-quantum key exchange X25519MLKEM768
+	ClientAuth  ClientAuth `json:"client_auth" default:"none" words:"none optional require"` // whether clients must present a certificate (mutual TLS, mTLS)
+	ClientCA    string     `json:"client_ca" format:"certificates" max:"1048576"`            // the CA certificates, in PEM, that verify client certificates (mTLS); it needs client_auth
+	// ClientCRL has certificate revocation lists (CRLs, RFC 5280 5) in PEM. Once it is set, each CA in client_ca that issues
+	// client certificates needs one, or its clients are refused. A CRL applies to new connections, resumed sessions, and
+	// requests on existing connections. A CRL whose next update is overdue stays in use, and `pharos status` warns of it.
 	ClientCRL string `json:"client_crl" max:"1048576"`
-	// ClientCRLFiles are files on the nodes with more such lists, in PEM or DER. They are read again when
-	// they change; while one cannot be read, its last good version stays in use.
+	// ClientCRLFiles are files on the nodes with more CRLs, in PEM or DER. They are reloaded when they change. While one
+	// cannot be read, its last good version stays in use.
 	ClientCRLFiles []string `json:"client_crl_files" format:"file" max:"100"`
-	// IgnoreClientErrors are errors in a client's certificate that do not end the handshake. A route can then explain the error, or a server can verify the
-	// certificate by itself. auth.certificate refuses such a client, and send_proxy v2_tls says that it has no certificate. But the variables describe its
-	// certificate, and with untrusted, anybody can invent one: trust ${certificate.subject} only if ${certificate.status} is SUCCESS.
-	// With untrusted, client_ca may be absent. If a certificate is revoked after the handshake, requests on that connection get 403 in any case.
+	// IgnoreClientErrors are the errors in a client certificate that do not fail the handshake. A route can then explain the
+	// error, or a server can verify the certificate itself. auth.certificate refuses such a client, and `send_proxy: v2_tls`
+	// reports that it has no certificate. But the variables describe its certificate, and with untrusted, anybody can forge
+	// one: trust ${certificate.subject} only if ${certificate.status} is SUCCESS. With untrusted, client_ca is optional. If
+	// a certificate is revoked after the handshake, requests on that connection always get 403.
 	IgnoreClientErrors []ClientError `json:"ignore_client_errors" words:"expired not_yet_valid revoked untrusted" max:"4"`
 }
 
@@ -301,40 +306,40 @@ type ClientAuth string
 
 // The values of ClientAuth.
 const (
-	ClientAuthNone     ClientAuth = "none"
-	ClientAuthOptional ClientAuth = "optional" // a client needs no certificate, but Pharos verifies one that it shows; see ignore_client_errors
-	ClientAuthRequire  ClientAuth = "require"
+	ClientAuthNone     ClientAuth = "none"     // clients are not asked for a certificate
+	ClientAuthOptional ClientAuth = "optional" // a client needs no certificate, but Pharos verifies one that it presents; see ignore_client_errors
+	ClientAuthRequire  ClientAuth = "require"  // the handshake fails without a valid certificate
 )
 
-// HSTS is the Strict-Transport-Security field of responses (RFC 6797 6.1).
+// HSTS sets the Strict-Transport-Security header of responses (RFC 6797 6.1).
 type HSTS struct {
-	MaxAge            *time.Duration `json:"max_age" default:"8760h" range:"0s..87600h" whole:"true"` // 0s tells browsers to forget the policy
-	IncludeSubdomains bool           `json:"include_subdomains"`
-	Preload           bool           `json:"preload"` // the browsers' preload lists require a max_age of a year and include_subdomains
+	MaxAge            *time.Duration `json:"max_age" default:"8760h" range:"0s..87600h" whole:"true"` // how long browsers use only HTTPS for the host, in whole seconds; 0s tells them to forget the policy
+	IncludeSubdomains bool           `json:"include_subdomains"`                                      // applies the policy to all subdomains too
+	Preload           bool           `json:"preload"`                                                 // adds the preload directive; the browsers' preload lists require a max_age of a year and include_subdomains
 }
 
-// RedirectHTTPS answers with a redirect to the same host and path by https.
+// RedirectHTTPS redirects HTTP requests to the same host and path with HTTPS.
 type RedirectHTTPS struct {
-	Port   uint16 `json:"port" default:"443" range:"1..65535"`
-	Status int    `json:"status" default:"308" words:"301 302 307 308"`
+	Port   uint16 `json:"port" default:"443" range:"1..65535"`          // the HTTPS port to redirect to
+	Status int    `json:"status" default:"308" words:"301 302 307 308"` // the status of the redirect
 }
 
 // Limits sets the maximum size of requests. Headers that exceed a limit get 431, and a body gets 413.
 type Limits struct {
-	HeaderFields int   `json:"header_fields" default:"100" range:"1..1000"`
-	HeaderLine   int   `json:"header_line" default:"8192" range:"256..65536" unit:"bytes"`   // bytes
-	HeaderSize   int   `json:"header_size" default:"16384" range:"256..131072" unit:"bytes"` // bytes in all header lines together
-	Body         int64 `json:"body" range:"0..1099511627776" unit:"bytes"`                   // bytes; 0: unlimited
+	HeaderFields int   `json:"header_fields" default:"100" range:"1..1000"`                  // the maximum number of headers in a request
+	HeaderLine   int   `json:"header_line" default:"8192" range:"256..65536" unit:"bytes"`   // the maximum size of one header line
+	HeaderSize   int   `json:"header_size" default:"16384" range:"256..131072" unit:"bytes"` // the maximum size of all header lines together
+	Body         int64 `json:"body" range:"0..1099511627776" unit:"bytes"`                   // the maximum request body size (upload limit), like client_max_body_size in nginx; 0 means no limit
 }
 
-// ListenerTimeouts sets how long the listener waits for a client.
+// ListenerTimeouts sets the client-side timeouts. Those for servers are in the pool.
 type ListenerTimeouts struct {
-	Header time.Duration `json:"header" default:"10s" for:"http https" range:"10ms..1h"` // the time to receive the whole head of a request
-	// Idle is how long a connection waits for its next request, and on tcp, tls and udp how long it may carry no
-	// data. Default: 60s on http and https, 1h on tcp and tls, 30s on udp.
+	Header time.Duration `json:"header" default:"10s" for:"http https" range:"10ms..1h"` // how long a client may take to send the request line and all headers, which protects against Slowloris
+	// Idle is the idle or keep-alive timeout: how long a connection waits for its next request, and on tcp, tls and udp, how
+	// long it may carry no data. Default: 60s on http and https, 1h on tcp and tls, 30s on udp.
 	Idle     time.Duration `json:"idle" range:"10ms..168h"`
-	Exchange time.Duration `json:"exchange" default:"60s" for:"http https" range:"10ms..168h"` // how long a request or response may make no progress
-	Tunnel   time.Duration `json:"tunnel" default:"1h" for:"http https" range:"10ms..168h"`    // how long an upgraded connection may carry no data
+	Exchange time.Duration `json:"exchange" default:"60s" for:"http https" range:"10ms..168h"` // the read and write timeout: how long a request or response may make no progress
+	Tunnel   time.Duration `json:"tunnel" default:"1h" for:"http https" range:"10ms..168h"`    // how long a WebSocket or another upgraded connection may carry no data
 }
 
 // ResolveDefaults sets the defaults that depend on the protocol and the dataplane.

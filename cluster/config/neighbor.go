@@ -12,55 +12,51 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/schema"
 )
 
-// Neighbor is a router that nodes speak BGP with.
+// Neighbor is a BGP peer: a router that the nodes announce VIPs to.
 type Neighbor struct {
-	Name     string        `json:"name" required:"true" format:"name"`
-	Address  netip.Addr    `json:"address" required:"true"`
-	Port     uint16        `json:"port" default:"179" filled:"true" range:"1..65535"`                    // the router's port; with passive, the port on which the nodes listen
-	ASN      uint32        `json:"asn" required:"true" range:"1..4294967294"`                            // the router's AS number
+	Name     string        `json:"name" required:"true" format:"name"`                                   // the name by which VIPs and commands refer to the neighbor
+	Address  netip.Addr    `json:"address" required:"true"`                                              // the router's IP address
+	Port     uint16        `json:"port" default:"179" filled:"true" range:"1..65535"`                    // the router's BGP port; with `passive`, the port on which the nodes listen
+	ASN      uint32        `json:"asn" required:"true" range:"1..4294967294"`                            // the router's AS number (remote AS)
 	LocalASN uint32        `json:"local_asn" required:"true" range:"1..4294967294"`                      // the nodes' AS number in sessions with this router
 	Nodes    []string      `json:"nodes" required:"true" format:"name" least:"name at least one node"`   // the nodes that peer with this router
-	HoldTime time.Duration `json:"hold_time" default:"3s" filled:"true" range:"3s..65535s" whole:"true"` // RFC 4271 4.2
-	// ConnectRetry is the longest wait before a lost session is tried again.
+	HoldTime time.Duration `json:"hold_time" default:"3s" filled:"true" range:"3s..65535s" whole:"true"` // the BGP hold time (RFC 4271 4.2), in whole seconds: the session fails if no message arrives for this long
+	// ConnectRetry is the longest wait before a lost session is retried, in whole seconds.
 	ConnectRetry time.Duration `json:"connect_retry" default:"1s" filled:"true" range:"1s..3600s" whole:"true"`
-	// Communities are in the same format as those of a VIP. An UPDATE has 4096 octets for all its attributes (RFC
-	// 4271 4), which bounds their number.
+	// Communities are the BGP communities of all routes to this neighbor, in the same format as those of a VIP. An UPDATE
+	// has 4096 bytes for all its attributes (RFC 4271 4), which limits their number.
 	Communities      []string `json:"communities" format:"community" max:"64" empty:"ok"`
-	LargeCommunities []string `json:"large_communities" format:"large_community" max:"64" empty:"ok"` // in the same format as those of a VIP
-	MED              *uint32  `json:"med" range:"0..4294967295"`                                      // absent: none is sent
-	// ASPathPrepend is how many times LocalASN is added to the path beyond the
-	// one that eBGP adds. It works towards another AS only.
+	LargeCommunities []string `json:"large_communities" format:"large_community" max:"64" empty:"ok"` // the large BGP communities of all routes to this neighbor, in the same format as those of a VIP
+	MED              *uint32  `json:"med" range:"0..4294967295"`                                      // the multi-exit discriminator of the routes, of which the lowest wins; default: none is sent
+	// ASPathPrepend is how many extra times local_asn is prepended to the AS path. It works only with eBGP.
 	ASPathPrepend int `json:"as_path_prepend" range:"0..16"`
-	// LocalPreference is the value by which routers in the local AS choose a path; the highest wins (RFC 4271
-	// 5.1.5). It works only where asn is local_asn. Absent: 100.
+	// LocalPreference is the LOCAL_PREF of the routes, of which the highest wins (RFC 4271 5.1.5). It works only with iBGP,
+	// where `asn` equals local_asn. Default: 100.
 	LocalPreference *uint32 `json:"local_preference" range:"0..4294967295"`
-	// NextHops overrides, by node name, the addresses that the node announces
-	// as next hops: at most one of each family. Absent: the node's own
-	// addresses, from its node file.
+	// NextHops maps node names to the addresses that these nodes announce as next hops: at most one of each family. Default:
+	// the addresses in each node's node file.
 	NextHops map[string][]netip.Addr `json:"next_hops" empty:"ok"`
-	// Password signs the session's segments (TCP-MD5, RFC 2385): 1 to 80 bytes in clear text, or sealed
-	// ("sealed:v1:..."). The router must have the same.
+	// Password is the TCP MD5 password of the session (RFC 2385), with 1 to 80 bytes. The router must have the same one.
 	Password Secret `json:"password" max:"256"`
-	// TTLSecurity is how many hops away the router may be; packets from farther away are dropped (GTSM, RFC 5082).
-	// True is 1, a router on the same link. Not with multihop.
+	// TTLSecurity is how many hops away the router may be (GTSM, RFC 5082). Packets from farther away are dropped. Use 1 or
+	// true for a router on the same link. It cannot be combined with `multihop`.
 	TTLSecurity int `json:"ttl_security" range:"1..254" off:"0" truth:"1"`
-	// Multihop is the TTL of outgoing packets. Absent: 255, which a router with TTL security requires and any
-	// other router accepts.
+	// Multihop is the TTL of outgoing packets, for eBGP multihop. A router with TTL security requires 255, and any other
+	// router accepts that. Default: 255.
 	Multihop int `json:"multihop" range:"1..255"`
-	// Passive makes the nodes listen on port and wait for the router to connect, instead of connecting to it.
+	// Passive makes the nodes listen on `port` and wait for the router to connect, instead of connecting to it.
 	Passive bool `json:"passive"`
-	// Source is the local address of the session: one address, if one node peers with the neighbor, or one for
-	// each node, by its name, such as {n1: 10.0.1.2, n2: 10.0.2.2}. A node without one uses one of its addresses
-	// on the router's subnet, preferably the one in its node file. With passive, it accepts the session on any
-	// address.
+	// Source is the source address of the session (update-source): one address if one node peers with the neighbor, or a
+	// mapping by node name, such as {n1: 10.0.1.2, n2: 10.0.2.2}. A node without one uses one of its addresses in the
+	// router's subnet, preferably the one in its node file. With `passive`, it accepts the session on any address.
 	Source map[string]netip.Addr `json:"source" single:"ok"`
-	// LocalRole is the role of the local AS towards the router's AS (RFC 9234); rs means route server. Some
-	// routers require it. The router must have the matching role: customer goes with provider, rs with rs-client,
-	// and peer with peer. It works towards another AS only. Absent: no role is sent.
+	// LocalRole is the BGP role of the local AS (RFC 9234), which some routers require. rs means route server. The router
+	// must have the matching role: customer goes with provider, rs with rs-client, and peer with peer. It works only with
+	// eBGP. Default: no role is sent.
 	LocalRole Role `json:"local_role" words:"customer provider peer rs rs-client"`
-	// BFD detects an unreachable router within a fraction of a second (RFC 5880, 5881, 5883), and lets the router
-	// detect a dead node as quickly. It must also be enabled on the router.
-	BFD *BFD `json:"bfd" null:"write {} for the defaults, or remove it for no BFD"` // absent: off
+	// BFD enables Bidirectional Forwarding Detection (RFC 5880, 5881, 5883), with which a node and the router detect each
+	// other's failure within a fraction of a second. It must also be enabled on the router. Default: off.
+	BFD *BFD `json:"bfd" null:"write {} for the defaults, or remove it for no BFD"`
 }
 
 // Role is the role of an AS towards another one (RFC 9234).

@@ -16,84 +16,84 @@ type Balance string
 // The algorithms.
 const (
 	BalanceRoundRobin Balance = "round_robin" // smooth weighted round robin, the default
-	BalanceLeastConn  Balance = "least_conn"  // the server with the fewest requests in flight, relative to its weight
-	// By the client's address. All clients behind one NAT, or behind a proxy that does not report their addresses,
-	// count as one client and can overload one server. In that case, use persistence, or hash a cookie or a
-	// header.
-	BalanceSourceHash Balance = "source_hash"
-	BalanceURIHash    Balance = "uri_hash"    // by path and query
-	BalanceHeaderHash Balance = "header_hash" // by a header field
-	BalanceCookieHash Balance = "cookie_hash" // by a cookie
-	BalanceQueryHash  Balance = "query_hash"  // by a parameter of the query
-	BalanceRandom     Balance = "random"      // the less loaded of two random servers
+	BalanceLeastConn  Balance = "least_conn"  // least connections: the server with the fewest requests in flight, relative to its weight
+	BalanceSourceHash Balance = "source_hash" // a hash of the client's IP address (IP hash, source affinity); all clients behind one NAT, or behind a proxy that does not report their addresses, count as one and can overload a server: in that case, use persistence, or hash a cookie or a header
+	BalanceURIHash    Balance = "uri_hash"    // a hash of the path and query
+	BalanceHeaderHash Balance = "header_hash" // a hash of the header in hash.name
+	BalanceCookieHash Balance = "cookie_hash" // a hash of the cookie in hash.name
+	BalanceQueryHash  Balance = "query_hash"  // a hash of the query parameter in hash.name
+	BalanceRandom     Balance = "random"      // the less loaded of two random servers (power of two choices)
 	BalanceLatency    Balance = "latency"     // the faster of two random servers
-	// The first server in the list that works and is below its max_requests, whatever its weight. A request tries 16 servers at most.
-	BalanceFirst Balance = "first"
-	// One server gets all work, and the others wait. It is for a database cluster with one writer, and needs a health_check. If the active server fails or is
-	// drained, the first server in the list that works takes over, and stays active when the old one recovers. Backups are chosen last.
-	// The leader of Pharos chooses for all nodes, and a failover closes the connections to the previous server. A node that finds the active server down refuses clients.
+	BalanceFirst      Balance = "first"       // the first available server in the list that is below its max_requests, regardless of weight; a request tries at most 16 servers
+	// One server gets all traffic, and the others stand by, as for a database cluster with one writer. It needs a
+	// health_check. If the active server fails or is drained, the first available server in the list takes over, and stays
+	// active when the old one recovers. Backups are chosen last. The cluster's leader chooses for all nodes, and a failover
+	// closes the connections to the previous server. A node that finds the active server down refuses clients.
 	BalanceActivePassive Balance = "active_passive"
 )
 
-// Pool is a set of servers that do the same work.
+// Pool is a group of backend servers that do the same work: a backend in HAProxy, or an upstream in nginx.
 type Pool struct {
-	Name        string       `json:"name" required:"true" format:"name"`
-	Balance     Balance      `json:"balance" default:"round_robin" filled:"true" words:"round_robin least_conn source_hash uri_hash header_hash cookie_hash query_hash random latency first active_passive"`
-	Hash        Hash         `json:"hash"`
-	HealthCheck *HealthCheck `json:"health_check" null:"write {} for a TCP check with the defaults, or remove it for no check"` // absent: servers count as healthy
-	Agent       *Agent       `json:"agent"`                                                                                     // absent: servers have none
+	Name        string       `json:"name" required:"true" format:"name"`                                                                                                                                     // the name by which listeners, routes and commands refer to the pool
+	Balance     Balance      `json:"balance" default:"round_robin" filled:"true" words:"round_robin least_conn source_hash uri_hash header_hash cookie_hash query_hash random latency first active_passive"` // the load balancing algorithm
+	Hash        Hash         `json:"hash"`                                                                                                                                                                   // the settings for consistent hashing, with the hash algorithms of `balance`
+	HealthCheck *HealthCheck `json:"health_check" null:"write {} for a TCP check with the defaults, or remove it for no check"`                                                                              // an active health check of each server; default: none, so servers count as healthy
+	Agent       *Agent       `json:"agent"`                                                                                                                                                                  // an agent check, by which each server reports its own weight or state; default: none
 
-	// MaxFails is the number of failed requests within FailTimeout after which a server gets no requests for
-	// FailTimeout, as in nginx. 0: off.
+	// MaxFails is a passive health check, as in nginx: after this many failed requests within fail_timeout, a server gets no
+	// requests for fail_timeout. 0 turns it off.
 	MaxFails    int            `json:"max_fails" range:"0..10000"`
-	FailTimeout time.Duration  `json:"fail_timeout" range:"10ms..24h"`                   // default 10s; with max_fails
-	Outlier     *Outlier       `json:"outlier"`                                          // absent: off
-	SlowStart   *time.Duration `json:"slow_start" default:"5m" range:"1s..24h" off:"0s"` // the time until a recovered server has its full weight; 0s: off
-	// FailOpen uses all servers while none is usable. With false, none is used, and a change that leaves only servers that were never
-	// checked waits up to 2s for their first check. Default: false with balance active_passive, and with a check for the role primary or
-	// master. Other pools fail open by default. But if a tcp, tls or udp listener uses them, they leave out the servers that have answered
-	// their check with a refusal, such as status 503, or may still do so in their first check.
+	FailTimeout time.Duration  `json:"fail_timeout" range:"10ms..24h"`                   // the period in which max_fails counts failures, and for which the server is then skipped; default: 10s
+	Outlier     *Outlier       `json:"outlier"`                                          // outlier detection (a circuit breaker), which ejects a server after consecutive failures; default: off
+	SlowStart   *time.Duration `json:"slow_start" default:"5m" range:"1s..24h" off:"0s"` // the warm-up time over which a recovered or added server ramps up to its full weight
+	// FailOpen sends traffic to all servers while none is healthy (panic mode). With false, none gets traffic, and a change
+	// that leaves only servers that were never checked waits up to 2s for their first check. If the key is not set and a
+	// tcp, tls or udp listener uses the pool, failing open skips the servers that have answered their check with a refusal,
+	// such as status 503, or may still do so in their first check. Default: false with active_passive or a check for the
+	// role primary or master, otherwise true.
 	FailOpen   *bool `json:"fail_open"`
-	AllBackups bool  `json:"all_backups"` // while no primary is usable, all backups share the work; false: the first usable one gets all of it
+	AllBackups bool  `json:"all_backups"` // spreads the traffic over all backup servers while no primary is available; with false, the first available backup gets all of it
 
-	// MaxRequests bounds the requests (on tcp, tls and udp: connections) in flight from all nodes together. The
-	// nodes share the limit according to their demand. It holds on average, and for connections that stay open;
-	// short requests can exceed it for a moment, for example a limit of 5 by 2 or 3. With a limit below the number
-	// of nodes, each may have one. With dataplane kernel, it is for each node. 0: no limit.
+	// MaxRequests limits the concurrent requests to the pool (on tcp, tls and udp, the connections) from all nodes together,
+	// like maxconn in HAProxy. The nodes share the limit according to their demand. It holds on average, and for connections
+	// that stay open. Short requests can exceed it for a moment, for example a limit of 5 by 2 or 3. With a limit below the
+	// number of nodes, each node may have one. With `dataplane: kernel`, it applies to each node. 0 means no limit.
 	MaxRequests          int           `json:"max_requests" range:"0..10000000"`
-	MaxRequestsPerServer int           `json:"max_requests_per_server" range:"0..10000000"` // the same limit for each server
-	Queue                int           `json:"queue" range:"0..1000000"`                    // how many requests may wait at a limit; clients take turns, and one client cannot crowd out the others
-	QueueTimeout         time.Duration `json:"queue_timeout" range:"1ms..10m"`              // default 1s; with queue
-	Adaptive             *Adaptive     `json:"adaptive"`                                    // absent: off
+	MaxRequestsPerServer int           `json:"max_requests_per_server" range:"0..10000000"` // like max_requests, but for each server; 0 means no limit
+	Queue                int           `json:"queue" range:"0..1000000"`                    // how many requests may wait when a limit is reached; the queue is fair, so one client cannot crowd out the others
+	QueueTimeout         time.Duration `json:"queue_timeout" range:"1ms..10m"`              // how long a request may wait in `queue`; default: 1s
+	Adaptive             *Adaptive     `json:"adaptive"`                                    // an adaptive concurrency limit, which follows the servers' latency; default: off
 
-	Retry       Retry        `json:"retry"`
-	Persistence *Persistence `json:"persistence"` // absent: none
-	// TLSSessions sends a client that resumes a session by its ID to the server that has the session, through any
-	// node. It is how many sessions each node remembers at least, in up to 80 bytes each. It is for listeners with
-	// the protocol tls, and for servers of TLSv1.2 that issue no tickets: TLSv1.3 has no such IDs. 0: off.
+	Retry       Retry        `json:"retry"`       // the retry budget, which prevents retry storms
+	Persistence *Persistence `json:"persistence"` // sticky sessions (session affinity): a cookie keeps each client on the same server; default: off
+	// TLSSessions enables stickiness by TLS session ID: a client that resumes a session goes to the server that has it,
+	// through any node. The value is how many sessions each node remembers at least, in up to 80 bytes each. It is for TLS
+	// passthrough listeners, and for TLS 1.2 servers that issue no tickets, since TLS 1.3 has no such IDs. 0 turns it off.
 	TLSSessions int      `json:"tls_sessions" range:"0..10000000"`
-	TLS         *PoolTLS `json:"tls"`   // absent: in clear text
-	HTTP2       bool     `json:"http2"` // by ALPN with TLS, by prior knowledge without (RFC 9113 3.3)
-	// SendProxy begins each connection to a server with a PROXY header of this version. v2_tls also describes the
-	// TLS connection that the listener terminated: its version, the server name, ALPN, and the common name of the
-	// client's certificate.
+	TLS         *PoolTLS `json:"tls"`   // uses TLS to the servers (re-encryption), optionally with a client certificate (mTLS); default: plain text
+	HTTP2       bool     `json:"http2"` // uses HTTP/2 to the servers, as gRPC needs: by ALPN with TLS, and by prior knowledge (h2c, RFC 9113 3.3) without
+	// SendProxy sends a PROXY protocol header of this version on each connection to a server, so that the server learns the
+	// real client IP. v2_tls also describes the TLS connection that the listener terminated: its version, SNI, ALPN, and the
+	// common name of the client certificate.
 	SendProxy ProxyHeader  `json:"send_proxy" words:"v1 v2 v2_tls"`
-	Timeouts  PoolTimeouts `json:"timeouts"`
-	Servers   []Server     `json:"servers" always:"true" empty:"ok" role:"children"`
-	// ServersFrom adds servers that each node finds by itself. Commands treat all of them as one server with the
-	// name discovered: an operator drains them together.
+	Timeouts  PoolTimeouts `json:"timeouts"`                                         // the server-side timeouts
+	Servers   []Server     `json:"servers" always:"true" empty:"ok" role:"children"` // the backend servers
+	// ServersFrom adds servers by service discovery, from DNS, a file or the registry. Commands treat all of them as one
+	// server with the name `discovered`, so an operator drains them together.
 	ServersFrom *ServersFrom `json:"servers_from" null:"say where the servers are from: {dns: _http._tcp.app.internal}"`
-	// ServersByDNS adds the servers of several names, or servers that need a weight or a limit, or are backups.
+	// ServersByDNS adds servers by DNS discovery. Unlike servers_from, it takes several names, each with its own weight,
+	// limit and backup setting.
 	ServersByDNS []DNSServers `json:"servers_by_dns" max:"100"`
-	// Resolvers look up the host names of servers. Absent: with the defaults.
+	// Resolvers sets the DNS servers that resolve the host names of servers. Default: each node's system resolver.
 	Resolvers *Resolvers `json:"resolvers" null:"write {} for the defaults, or remove it, which means the same"`
 }
 
-// Hash says what the hash algorithms hash, and how evenly they spread the load.
+// Hash configures consistent hashing: what the hash algorithms hash, and how evenly they spread the load.
 type Hash struct {
-	Name string `json:"name" format:"token"` // the name of the header field, cookie or parameter; header_hash, cookie_hash and query_hash
-	// ByMachine tells servers apart by their IP addresses, without names and ports. Pools with the same machines at other ports then
-	// choose the same machine for a client, as FTP needs it for its data, or a site for HTTP and HTTPS. Their weights must be the same.
+	Name string `json:"name" format:"token"` // the header, cookie or query parameter to hash, for header_hash, cookie_hash and query_hash
+	// ByMachine identifies servers by their IP addresses only, without names and ports. Pools with the same machines on
+	// other ports then choose the same machine for a client, as needed for FTP data connections, or for a site with HTTP and
+	// HTTPS. The weights in these pools must be the same.
 	ByMachine bool `json:"by_machine"`
 	// IgnoreQuery makes uri_hash use only the path.
 	IgnoreQuery bool `json:"ignore_query"`
@@ -102,50 +102,51 @@ type Hash struct {
 	Segments int `json:"segments" range:"1..100"`
 	// Length makes uri_hash use only this many bytes of the path, and no query.
 	Length int `json:"length" range:"1..65535"`
-	// Bound limits a server's requests in flight to this multiple of its fair share. Further requests go to the
-	// next server of the hash. Absent: no bound, so requests with the same hash go to the same server.
+	// Bound enables bounded loads: it limits a server's requests in flight to this multiple of its fair share. Further
+	// requests go to the next server of the hash. Default: no bound, so requests with the same hash go to the same server.
 	Bound float64 `json:"bound" range:"1.01..10"`
 }
 
-// Outlier ejects a server after consecutive failures.
+// Outlier is outlier detection, a passive health check: it ejects a server for a while after consecutive failures.
 type Outlier struct {
-	Consecutive5xx    int           `json:"consecutive_5xx" default:"5" range:"1..10000" off:"-1"`
-	ConsecutiveErrors int           `json:"consecutive_errors" default:"5" range:"1..10000" off:"-1"` // failed connects, resets, time-outs
+	Consecutive5xx    int           `json:"consecutive_5xx" default:"5" range:"1..10000" off:"-1"`    // how many consecutive 5xx responses eject a server
+	ConsecutiveErrors int           `json:"consecutive_errors" default:"5" range:"1..10000" off:"-1"` // how many consecutive failed connects, resets or timeouts eject a server
 	BaseEjection      time.Duration `json:"base_ejection" default:"30s" range:"10ms..24h"`            // the duration of the first ejection; each further ejection is longer by this time
-	MaxEjection       time.Duration `json:"max_ejection" default:"5m" range:"10ms..24h"`
-	MaxShare          float64       `json:"max_share" default:"0.5" range:"(0..1"` // the share of the pool's servers that may be ejected at one time
+	MaxEjection       time.Duration `json:"max_ejection" default:"5m" range:"10ms..24h"`              // the longest duration of an ejection
+	MaxShare          float64       `json:"max_share" default:"0.5" range:"(0..1"`                    // the fraction of the pool's servers that may be ejected at the same time
 }
 
-// Adaptive finds the limit of requests in flight from the servers' latency. It begins with the highest limit,
-// and lowers it when requests queue at the servers. A node that restarts while they are overloaded begins near
-// the limit that it had.
+// Adaptive is an adaptive concurrency limit: it derives the limit of requests in flight from the servers' latency. It
+// starts with the highest limit, and lowers it when requests queue at the servers. A node that restarts while they are
+// overloaded starts near the limit that it had.
 type Adaptive struct {
-	Min       int     `json:"min" range:"1..10000000"`                // default 10, at most max and the pool's max_requests
-	Max       int     `json:"max" range:"1..10000000"`                // the highest limit, which should be at least the servers' capacity; default 1000, at least min
-	Tolerance float64 `json:"tolerance" default:"1.5" range:"(1..10"` // by which factor latency may rise before the limit falls
+	Min       int     `json:"min" range:"1..10000000"`                // the lowest limit of requests in flight; default: 10, at most `max` and the pool's max_requests
+	Max       int     `json:"max" range:"1..10000000"`                // the highest limit, which should be at least the servers' capacity; default: 1000, at least `min`
+	Tolerance float64 `json:"tolerance" default:"1.5" range:"(1..10"` // the factor by which latency may rise before the limit falls
 }
 
-// Retry limits how many requests are retried.
+// Retry is the retry budget of a pool. It limits retries of requests that a server has already seen: a refused connect
+// does not count.
 type Retry struct {
-	Budget       float64 `json:"budget" default:"0.2" range:"(0..1" off:"-1"` // the allowed retries, as a share of the requests of the last 10 s
+	Budget       float64 `json:"budget" default:"0.2" range:"(0..1" off:"-1"` // the allowed retries, as a fraction of the requests of the last 10 s
 	MinPerSecond int     `json:"min_per_second" range:"1..1000000"`           // retries per second that are always allowed; default 10
 }
 
-// Persistence keeps a client on its server by a cookie.
+// Persistence is sticky sessions (session affinity): a cookie keeps each client on the same server.
 type Persistence struct {
-	Cookie   string       `json:"cookie" required:"true" format:"token" max:"64"`
-	Format   CookieFormat `json:"format" default:"signed" words:"signed plain hidden"`
-	Preserve bool         `json:"preserve"` // a cookie that the server itself sets under this name is left alone
-	// MaxIdle ends a session that was not used for this long. 0s: never. It needs a date in the cookie, so it
-	// does not work with format plain.
+	Cookie   string       `json:"cookie" required:"true" format:"token" max:"64"`      // the name of the sticky session cookie that Pharos sets
+	Format   CookieFormat `json:"format" default:"signed" words:"signed plain hidden"` // what the cookie contains
+	Preserve bool         `json:"preserve"`                                            // leaves the cookie unchanged if the server itself sets one with this name
+	// MaxIdle ends a session that was not used for this long. It needs a timestamp in the cookie, so it does not work with
+	// `format: plain`.
 	MaxIdle time.Duration `json:"max_idle" range:"1s..87600h" off:"0s"`
-	// MaxLife ends a session that is this old. 0s: never. It does not work with format plain either.
+	// MaxLife ends a session that is this old. It does not work with `format: plain`.
 	MaxLife  time.Duration `json:"max_life" range:"1s..87600h" off:"0s"`
-	Secure   bool          `json:"secure"` // marks the cookie Secure on HTTP listeners too, as behind a proxy that terminates TLS; on HTTPS it always is
-	HTTPOnly *bool         `json:"http_only" default:"true"`
-	SameSite SameSite      `json:"same_site" words:"lax strict none"` // absent: the attribute is left out
-	Domain   string        `json:"domain" format:"host"`              // absent: the attribute is left out
-	Path     string        `json:"path" default:"/" format:"cookie_path" max:"255"`
+	Secure   bool          `json:"secure"`                                          // marks the cookie Secure on HTTP listeners too, as behind a proxy that terminates TLS; on HTTPS it always is
+	HTTPOnly *bool         `json:"http_only" default:"true"`                        // marks the cookie HttpOnly, so that scripts cannot read it
+	SameSite SameSite      `json:"same_site" words:"lax strict none"`               // the cookie's SameSite attribute; default: the attribute is omitted
+	Domain   string        `json:"domain" format:"host"`                            // the cookie's Domain attribute; default: the attribute is omitted
+	Path     string        `json:"path" default:"/" format:"cookie_path" max:"255"` // the cookie's Path attribute
 }
 
 // CookieFormat is what a cookie's value shows.
@@ -153,9 +154,9 @@ type CookieFormat string
 
 // The formats.
 const (
-	CookieSigned CookieFormat = "signed" // the server's name and dates, with a MAC
+	CookieSigned CookieFormat = "signed" // the server's name and timestamps, signed with a MAC
 	CookiePlain  CookieFormat = "plain"  // the server's name
-	CookieHidden CookieFormat = "hidden" // encrypted
+	CookieHidden CookieFormat = "hidden" // the same as signed, but encrypted
 )
 
 // SameSite is the cookie attribute of that name.
@@ -165,23 +166,25 @@ type SameSite string
 const (
 	SameSiteLax    SameSite = "lax"
 	SameSiteStrict SameSite = "strict"
-	SameSiteNone   SameSite = "none" // needs secure
+	SameSiteNone   SameSite = "none" // needs `secure: true`
 )
 
-// PoolTLS holds the TLS settings for connections to the servers. TLS begins with the first byte: there is no STARTTLS.
+// PoolTLS configures TLS to the servers (re-encryption). TLS starts with the first byte: there is no STARTTLS.
 type PoolTLS struct {
-	ServerName         string `json:"server_name" format:"host"`              // sent and verified; absent: none is sent, the address is verified, or localhost for a unix socket
-	CA                 string `json:"ca" format:"certificates" max:"1048576"` // PEM; absent: the system's
-	InsecureSkipVerify bool   `json:"insecure_skip_verify"`
-	Certificate        string `json:"certificate" ref:"certificates"` // the client certificate for servers that ask for one; absent: none
-	// SendHost sends and verifies the name in the Host that the server gets, in place of ServerName. Use it for servers with
-	// many sites, such as an ingress controller. Each name has its own connections. Health checks, and requests for
-	// an IP address, still use ServerName. Clients choose the name, so a failed handshake does not count against a
-	// server: give the pool a health check. It works with http and https.
+	// ServerName is the server name (SNI) that is sent, and verified in the server's certificate. Without it, none is sent,
+	// and the address is verified, or localhost for a unix socket.
+	ServerName         string `json:"server_name" format:"host"`
+	CA                 string `json:"ca" format:"certificates" max:"1048576"` // the CA certificates, in PEM, that verify the servers; default: the system's trust store
+	InsecureSkipVerify bool   `json:"insecure_skip_verify"`                   // skips the verification of the servers' certificates, so that anybody on the path can impersonate them
+	Certificate        string `json:"certificate" ref:"certificates"`         // the client certificate for servers that require one (mTLS); default: none
+	// SendHost sends and verifies the name in the `Host` header that the server gets, instead of server_name. Use it for
+	// servers with many sites, such as an ingress controller. Each name has its own connections. Health checks, and requests
+	// for an IP address, still use server_name. Clients choose the name, so a failed handshake does not count against a
+	// server: give the pool a health check. It works with HTTP and HTTPS listeners.
 	SendHost bool `json:"send_host"`
-	// ALPN are the protocols within TLS that servers of tcp listeners are offered (RFC 7301), in order of
-	// preference: PostgreSQL asks for postgresql where TLS begins at once, for example. With http and https, http2
-	// decides this. Absent: the protocol that the listener negotiated with its client, if any.
+	// ALPN lists the application protocols that are offered to the servers of TCP listeners (RFC 7301), in order of
+	// preference. For example, PostgreSQL requires postgresql with direct TLS. With HTTP and HTTPS listeners, http2 decides
+	// this. Default: the protocol that the listener negotiated with its client, if any.
 	ALPN []string `json:"alpn" format:"alpn" max:"32"`
 }
 
@@ -194,11 +197,11 @@ const (
 	ProxyV2 ProxyHeader = "v2"
 )
 
-// PoolTimeouts sets how long the proxy waits for a server.
+// PoolTimeouts sets the server-side timeouts. Those for clients are in the listener.
 type PoolTimeouts struct {
-	Connect  time.Duration `json:"connect" default:"2s" range:"1ms..10m"`   // includes the TLS handshake, but not the time that it waits for a busy node
-	Response time.Duration `json:"response" default:"60s" range:"1ms..24h"` // the time until the head of the response arrives; http and https
-	Idle     time.Duration `json:"idle" default:"4s" range:"1ms..24h"`      // how long an unused connection is kept; http and https
+	Connect  time.Duration `json:"connect" default:"2s" range:"1ms..10m"`   // the connect timeout; it includes the TLS handshake, but not the time that the handshake waits for a busy node
+	Response time.Duration `json:"response" default:"60s" range:"1ms..24h"` // how long a server may take to send the response headers, with HTTP and HTTPS listeners
+	Idle     time.Duration `json:"idle" default:"4s" range:"1ms..24h"`      // how long an idle keep-alive connection to a server stays open, with HTTP and HTTPS listeners
 }
 
 // ResolveDefaults sets the defaults that depend on the algorithm, the health check and the limits.

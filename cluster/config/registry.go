@@ -11,26 +11,25 @@ type RegistryMode string
 
 // The modes.
 const (
-	RegistrySource RegistryMode = "source" // the rows of a table are the servers of the pools that name it in servers_from
+	RegistrySource RegistryMode = "source" // the rows of the table are the servers of the pools that have servers_from.rows
 	RegistryMirror RegistryMode = "mirror" // the nodes write the health of all servers into a table
 )
 
 // Registry is a PostgreSQL database with a table of servers, such as the one that "pharos export sql" writes.
 // One node at a time connects to it, and traffic never depends on it.
 type Registry struct {
-	Mode RegistryMode `json:"mode" required:"true" words:"source mirror"`
+	Mode RegistryMode `json:"mode" required:"true" words:"source mirror"` // whether Pharos reads servers from the table, or writes their health into it
 	// Postgres is the connection string, in the format of psql:
-	// postgres://pharos:PASSWORD@db.internal/inventory?sslmode=verify-full, or "host=db.internal
-	// dbname=inventory". It is kept encrypted. It may list several hosts, which are tried in turn. Keywords of libpq that
-	// Pharos does not support are refused. Each node takes missing parameters from its environment, ~/.pgpass
-	// and ~/.pg_service.conf, as psql does. The value can also name a file on each node that contains the string:
-	// file:/etc/pharos/database.
+	// postgres://pharos:PASSWORD@db.internal/inventory?sslmode=verify-full, or "host=db.internal dbname=inventory". It may
+	// list several hosts, which are tried in order. libpq keywords that Pharos does not support are rejected. Each node
+	// takes missing parameters from its environment, `~/.pgpass` and `~/.pg_service.conf`, as psql does. The value can also
+	// name a file on each node that contains the string: file:/etc/pharos/database.
 	Postgres Secret `json:"postgres" max:"4096"`
 	// Table is the table that servers are read from or written to. It may include a schema: inventory.upstream_servers.
 	Table string `json:"table" default:"upstream_servers" format:"table" max:"200"`
-	// MaxRemoval is the share of a pool's servers that may be removed at one time, with mode source. A change that
-	// removes more waits until an operator accepts it ("pharos registry accept"), and so does a restored backup.
-	// With 1, nothing waits. Default: 0.5.
+	// MaxRemoval is the fraction of a pool's servers that may be removed at once, with `mode: source`. A change that removes
+	// more waits until an operator accepts it (`pharos registry accept`), and so does a restored backup. With 1, nothing
+	// waits. Default: 0.5.
 	MaxRemoval *float64 `json:"max_removal" range:"0..1"`
 }
 

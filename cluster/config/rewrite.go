@@ -11,30 +11,30 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/formats"
 )
 
-// Rewrite changes a request before it goes to a server, and its response.
+// Rewrite changes the URL and headers of a request before it goes to a server, and the headers and body of its response.
 type Rewrite struct {
-	// Path replaces what the route's path matched; with PathRegex it may use $1 to $9, the groups. The query
-	// stays, unless Path has one, as in /user?id=$1: then it replaces
-	// the whole path and the query. An empty query, as in /new?, removes it.
+	// Path replaces the part of the path that the route matched, for example to strip a prefix. With path_regex, it can use
+	// the groups $1 to $9. The query stays, unless the new path has one, as in /user?id=$1: then it replaces the whole path
+	// and the query. An empty query, as in /new?, removes it.
 	Path string `json:"path" format:"redirect_path"`
-	Host string `json:"host" format:"host_field"`
-	// Reverse undoes Path and Host in responses: in Location and Content-Location, and in the path and domain of
-	// cookies. With PathRegex, only a prefix may be replaced, as by /app/(.*) and /$1. It needs Path or Host,
-	// unless the listener's path_normalization is not strict. Without them, it shortens a URL with the client's
-	// host to a path. A redirect from http to the same path by https keeps that scheme.
+	Host string `json:"host" format:"host_field"` // the `Host` header to send to the server; default: the client's
+	// Reverse undoes `path` and `host` in responses, like proxy_redirect in nginx: in Location and Content-Location, and in
+	// the path and domain of cookies. With path_regex, only a prefix may be replaced, as by `/app/(.*)` and `/$1`. It needs
+	// `path` or `host`, unless the listener's path_normalization is not strict. Without them, it shortens a URL with the
+	// client's host to a path. A redirect from HTTP to the same path with HTTPS keeps that scheme.
 	Reverse bool `json:"reverse"`
-	// TitleCase capitalizes the names of header fields for servers, as in Content-Type, if the client uses HTTP/2,
-	// which has them in lower case. Names from HTTP/1.1 clients always stay unchanged.
+	// TitleCase capitalizes header names for servers, as in Content-Type, if the client uses HTTP/2, which has them in lower
+	// case. Names from HTTP/1.1 clients always stay unchanged.
 	TitleCase       bool       `json:"title_case"`
-	RequestHeaders  HeaderEdit `json:"request_headers" role:"template"`
-	ResponseHeaders HeaderEdit `json:"response_headers" role:"template"`
-	// SuccessHeaders is like ResponseHeaders, for responses with a status from 200 to 399 only. Write Cache-Control
-	// here, so that browsers do not keep an error for as long.
+	RequestHeaders  HeaderEdit `json:"request_headers" role:"template"`  // sets, adds or removes request headers
+	ResponseHeaders HeaderEdit `json:"response_headers" role:"template"` // sets, adds or removes response headers, such as those for CORS or security
+	// SuccessHeaders is like response_headers, but only for statuses from 200 to 399. Set Cache-Control here, so that
+	// browsers do not cache an error for as long.
 	SuccessHeaders HeaderEdit `json:"success_headers" role:"template"`
-	// ResponseRules change fields depending on the response, one rule after the other. Their set and remove take
-	// precedence over ResponseHeaders and SuccessHeaders.
+	// ResponseRules change headers depending on the response, one rule after the other. Their `set` and `remove` take
+	// precedence over response_headers and success_headers.
 	ResponseRules []ResponseRule `json:"response_rules" max:"64"`
-	ResponseBody  *BodyEdit      `json:"response_body"`
+	ResponseBody  *BodyEdit      `json:"response_body"` // replaces strings in response bodies, like sub_filter in nginx
 }
 
 // ReplacedPrefix reports whether a route's path_regex and its new path do nothing but replace one prefix by
@@ -49,23 +49,23 @@ func ReplacedPrefix(regex, path string) (from, to string, ok bool) {
 	return from, cmp.Or(to, "/"), true
 }
 
-// BodyEdit replaces texts in the bodies of responses, as sub_filter of nginx does. Servers are asked not to
-// compress these bodies. A body that they compress anyway stays unchanged, and so does a partial body (status
-// 206) of a server. A changed response has no ETag and no Last-Modified.
+// BodyEdit replaces strings in response bodies, like sub_filter in nginx. Servers are asked not to compress these
+// bodies. A body that they compress anyway stays unchanged, and so does a server's partial response (status 206). A
+// changed response has no ETag and no Last-Modified.
 type BodyEdit struct {
 	// Replace lists the replacements. If several match at the same position, the first in the list applies.
 	// Inserted text is not searched again.
 	Replace []Replacement `json:"replace" required:"true" least:"have at least one text" max:"100"`
-	// Types are media types, in which * stands for any text. Default: text/html.
+	// Types are the media types (MIME types) to change, where `*` is a wildcard. Default: text/html.
 	Types []string `json:"types" format:"media_type" max:"100"`
 }
 
-// Replacement is a text to find and the text that replaces it.
+// Replacement is a string to find, and the string that replaces it.
 type Replacement struct {
-	From       string `json:"from" required:"true" max:"1024"`
-	To         string `json:"to" max:"65536"` // absent: nothing
-	IgnoreCase bool   `json:"ignore_case"`    // ignores the case of the letters a to z in from
-	Once       bool   `json:"once"`           // only the first match in each response is replaced
+	From       string `json:"from" required:"true" max:"1024"` // the string to find
+	To         string `json:"to" max:"65536"`                  // the string that replaces it; default: the match is removed
+	IgnoreCase bool   `json:"ignore_case"`                     // ignores the case of the letters a to z in `from`
+	Once       bool   `json:"once"`                            // only the first match in each response is replaced
 }
 
 // ResolveDefaults sets the media types.
@@ -75,12 +75,12 @@ func (b *BodyEdit) ResolveDefaults() {
 	}
 }
 
-// HeaderEdit changes header fields: Remove first, then Set, then Add. Remove and Set also apply to the fields that the proxy
-// adds, such as X-Forwarded-For.
+// HeaderEdit changes headers: first `remove`, then `set`, then `add`. `remove` and `set` also apply to the headers that
+// the proxy adds, such as X-Forwarded-For.
 type HeaderEdit struct {
-	Set    map[string]string `json:"set" keys:"header" format:"header_value" max:"64"`
-	Add    map[string]string `json:"add" keys:"header" format:"header_value" max:"64"`
-	Remove []string          `json:"remove" format:"header" max:"64"`
+	Set    map[string]string `json:"set" keys:"header" format:"header_value" max:"64"` // headers to set, replacing any of the same name
+	Add    map[string]string `json:"add" keys:"header" format:"header_value" max:"64"` // headers to add, keeping any of the same name
+	Remove []string          `json:"remove" format:"header" max:"64"`                  // the names of headers to remove
 }
 
 func (w Rewrite) check(c *Checker, path string, r Route, paths PathNormalization) {
@@ -139,25 +139,25 @@ func (e HeaderEdit) check(c *Checker, path string) {
 	}
 }
 
-// ResponseRule changes the header fields of those responses that meet its conditions: Remove first, then Set, Add and
-// Replace. Its conditions see the fields as the server has sent them, and as earlier rules have left them. Its texts
-// have no variables.
+// ResponseRule changes the headers of responses that meet its conditions: first `remove`, then `set`, `add` and
+// `replace`. Its conditions see the headers as the server sent them, and as earlier rules left them. Its values cannot
+// use variables.
 type ResponseRule struct {
-	Status  []int       `json:"status" statuses:"true"` // such as [200, 500-599]; absent: any
-	Headers []Condition `json:"headers" max:"16"`       // all conditions must hold; if several fields have the same name, one match is enough
-	Unless  []Condition `json:"unless" max:"16"`        // the rule is skipped if any of these conditions holds
+	Status  []int       `json:"status" statuses:"true"` // the statuses that the rule applies to, such as [200, 500-599]; default: any
+	Headers []Condition `json:"headers" max:"16"`       // conditions on response headers, all of which must match; if a header occurs several times, one match is enough
+	Unless  []Condition `json:"unless" max:"16"`        // conditions on response headers; the rule is skipped if any of them matches
 
-	Set     map[string]string  `json:"set" keys:"header" format:"header_value" max:"64"`
-	Add     map[string]string  `json:"add" keys:"header" format:"header_value" max:"64"`
-	Remove  []string           `json:"remove" format:"header" max:"64"`
-	Replace []FieldReplacement `json:"replace" max:"16"`
+	Set     map[string]string  `json:"set" keys:"header" format:"header_value" max:"64"` // headers to set, replacing any of the same name
+	Add     map[string]string  `json:"add" keys:"header" format:"header_value" max:"64"` // headers to add, keeping any of the same name
+	Remove  []string           `json:"remove" format:"header" max:"64"`                  // the names of headers to remove
+	Replace []FieldReplacement `json:"replace" max:"16"`                                 // rewrites header values by regular expression
 }
 
-// FieldReplacement replaces the value of each field with the given name, if the value matches.
+// FieldReplacement replaces the value of each header with the given name, if the value matches.
 type FieldReplacement struct {
-	Field string `json:"field" required:"true" format:"header"`      // the name of the header field
-	Regex string `json:"regex" required:"true" format:"regexp"`      // RE2, matched against the whole value
-	With  string `json:"with" required:"true" format:"header_value"` // $1 to $9 are the groups of regex, and $$ is the character $
+	Field string `json:"field" required:"true" format:"header"`      // the name of the header
+	Regex string `json:"regex" required:"true" format:"regexp"`      // must match the whole value
+	With  string `json:"with" required:"true" format:"header_value"` // the new value; `$1` to `$9` are the groups of `regex`, and `$$` is a literal `$`
 }
 
 func (r ResponseRule) check(c *Checker, path string) {

@@ -13,152 +13,154 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/variable"
 )
 
-// Route says what happens to the requests that it matches. Conditions left out match everything; all others
-// must match; within a list, one must. It has one of Pool, Split, Redirect, Respond and Files. Files may also
-// be combined with Pool or Split, which then gets the requests that match no file.
+// Route is a routing rule: it says what happens to the requests that it matches. All conditions that are set must match.
+// In `hosts`, `methods` and `sources`, one entry is enough. Set one action: `pool`, `split`, `redirect`, `respond` or
+// `files`. `files` can also be combined with `pool` or `split`, which then gets the requests that match no file.
+//
+// If several routes match, the listener's route_order decides. A route's guards are its `auth`, `limits`, `waf`, `ban`, a
+// lower max_body, and a `respond` with status 400 or above. `pharos docs access` explains when they also apply to other routes.
 type Route struct {
-	Name string `json:"name" required:"true" format:"name"`
+	Name string `json:"name" required:"true" format:"name"` // the route's name in commands, logs and metrics, which is unique in its listener
 
-	// Hosts are names, addresses (IPv6 in brackets), or wildcards such as *.example.com,
-	// which stand for one label or more. A document may say "host" for one.
+	// Hosts are the virtual hosts to match: names, IP addresses (IPv6 in brackets), or wildcards such as *.example.com,
+	// which match one label or more. Write `host` for a single one.
 	Hosts []string `json:"hosts" alias:"host" format:"route_host" max:"100"`
-	// HostRegex is matched against the whole host, in lower case and without its port: www\..*
-	// for a prefix. It is RE2. Routes with Hosts come first; then it counts as one condition.
+	// HostRegex must match the whole host, in lower case and without its port, such as `www\..*` for a prefix. Routes with
+	// `hosts` take precedence; among the others, it counts as one condition.
 	HostRegex string      `json:"host_regex" format:"regexp"`
-	Path      string      `json:"path" format:"route_path"`       // a prefix of whole segments; set at most one of path, path_exact and path_regex
-	PathExact string      `json:"path_exact" format:"route_path"` // the whole path
-	PathRegex string      `json:"path_regex" format:"regexp"`     // RE2, matched against the whole decoded path; a dot also matches a line feed
-	Methods   []string    `json:"methods" format:"method" max:"16"`
-	Headers   []Condition `json:"headers" max:"16"`
-	Cookies   []Condition `json:"cookies" max:"16"`
-	Query     []Condition `json:"query" max:"16"` // parameters, percent-decoded
-	// QueryRegex is RE2, matched against the whole query as the client has sent it, without the question mark.
+	Path      string      `json:"path" format:"route_path"`         // a path prefix to match, in whole segments; set at most one of `path`, path_exact and path_regex
+	PathExact string      `json:"path_exact" format:"route_path"`   // the exact path to match
+	PathRegex string      `json:"path_regex" format:"regexp"`       // must match the whole decoded path; a dot also matches a line feed
+	Methods   []string    `json:"methods" format:"method" max:"16"` // the HTTP methods to match, such as GET
+	Headers   []Condition `json:"headers" max:"16"`                 // conditions on request headers, all of which must match
+	Cookies   []Condition `json:"cookies" max:"16"`                 // conditions on cookies, all of which must match
+	Query     []Condition `json:"query" max:"16"`                   // conditions on query parameters, after percent-decoding, all of which must match
+	// QueryRegex must match the whole query string as the client sent it, without the question mark.
 	QueryRegex string         `json:"query_regex" format:"regexp"`
-	Raw        []RawCondition `json:"raw" max:"16"`  // conditions on the path and the query before they are decoded; all must hold
-	When       []When         `json:"when" max:"16"` // conditions on texts with variables, such as the client's certificate, or on the health of pools; all must hold
-	Sources    []netip.Prefix `json:"sources" max:"1000"`
+	Raw        []RawCondition `json:"raw" max:"16"`       // conditions on the path and the query before they are decoded, all of which must match
+	When       []When         `json:"when" max:"16"`      // conditions on variables, such as those of the client certificate, or on the health of pools, all of which must match
+	Sources    []netip.Prefix `json:"sources" max:"1000"` // the client networks to match (source IP)
 
-	Pool     string    `json:"pool" ref:"pools"`
-	Split    []Share   `json:"split" max:"64"`
-	Redirect *Redirect `json:"redirect" role:"template"`
-	Respond  *Respond  `json:"respond" role:"template"`
-	Files    *Files    `json:"files"`
+	Pool     string    `json:"pool" ref:"pools"`         // the pool that gets the requests
+	Split    []Share   `json:"split" max:"64"`           // splits the traffic between pools by weight, for canary and blue/green deployments
+	Redirect *Redirect `json:"redirect" role:"template"` // responds with an HTTP redirect
+	Respond  *Respond  `json:"respond" role:"template"`  // responds with a fixed response, such as a maintenance page or a 403
+	Files    *Files    `json:"files"`                    // serves static files
 
-	FastCGI *FastCGI `json:"fastcgi"`                                                                   // the servers speak FastCGI; with Pool or Split
-	UWSGI   *UWSGI   `json:"uwsgi" null:"write {} for servers that speak uwsgi, or remove it for HTTP"` // the servers speak uwsgi; with Pool or Split
+	FastCGI *FastCGI `json:"fastcgi"`                                                                   // uses FastCGI to the servers, as for PHP-FPM; it needs `pool` or `split`
+	UWSGI   *UWSGI   `json:"uwsgi" null:"write {} for servers that speak uwsgi, or remove it for HTTP"` // uses the uwsgi protocol to the servers; it needs `pool` or `split`
 
-	// Variables says that the paths, hosts and header fields of Redirect, Respond and Rewrite may have the
-	// variables below, written as ${client.address}, and so may the body of Respond and the parameters of fastcgi and uwsgi. The character $ is then
-	// written as $$, and a header field whose value is empty is left out. Default: true if one of these texts has a variable, or a new path has a query.
-	// With false, the texts are used literally.
-	// Filters change a value, as in ${host | field 1 '.' | upper}. The second list below has them. They leave an empty
-	// value empty, except for count and default. Values of the pool, the server and the response cannot have filters.
-	// If a filtered
-	// path has . or .. as a segment, Rewrite answers 400. A value from outside the path, or after url_decode, loses its
-	// slashes in a new path.
-	Variables bool `json:"variables" lists:"Variable FilterName" role:"variables"`
+	// Variables expands variables such as ${client.address} in the paths, hosts and headers of `redirect`, `respond` and
+	// `rewrite`, in the body of `respond`, and in the parameters of `fastcgi` and `uwsgi`. A literal `$` is then written as
+	// `$$`, and a header whose value is empty is omitted. With false, these strings are used literally. The reference lists
+	// all variables and filters. Default: true if one of these strings has a variable, or a new path has a query.
+	Variables bool `json:"variables" role:"variables"`
 
-	// LogFields are added to each request's line in the access log, under fields. Their values may have the
-	// variables above, whatever Variables says.
+	// LogFields are custom fields for each request's line in the access log, under `fields`. Their values can use variables,
+	// regardless of the `variables` key.
 	LogFields map[string]string `json:"log_fields" keys:"name" max:"32"`
 
-	Limits []RouteLimit `json:"limits" max:"8"` // limits for each client of the route
-	// Ban makes the route a trap, for paths that only scanners ask for. The route answers as usual. For this long, all nodes then answer
-	// 403 to the client's address at this listener. The listener's client_limit.exempt and client_limit.ipv6_prefix also apply to these bans. Any web page can make its
-	// visitors ask for such a path, and many people can share one address, so keep the time short. Bans survive restarts and upgrades.
-	// All bans end when the listener's longest ban is shortened or removed, or when ipv6_prefix changes.
+	Limits []RouteLimit `json:"limits" max:"8"` // rate limits and concurrency limits for each client of the route
+	// Ban makes the route a honeypot, for paths that only scanners request. The route responds as usual, and for this long,
+	// all nodes then respond with 403 to the client's address on this listener. The listener's client_limit.exempt and
+	// client_limit.ipv6_prefix also apply to these bans. Any web page can make its visitors request such a path, and many
+	// people can share one address, so keep the time short. Bans survive restarts and upgrades. All bans end when the
+	// listener's longest ban is shortened or removed, or when ipv6_prefix changes.
 	Ban time.Duration `json:"ban" range:"1s..168h"`
-	// MaxBody replaces the listener's limits.body, and may be higher or lower. It is in bytes, and 0 means unlimited.
+	// MaxBody is the maximum request body size (upload limit), and may be higher or lower than the listener's. 0 means no
+	// limit. Default: the listener's limits.body.
 	MaxBody *int64 `json:"max_body" range:"0..1099511627776" unit:"bytes"`
-	// AddContentLength replaces the listener's add_content_length. It works with Pool or Split.
+	// AddContentLength buffers request bodies of unknown length, and sends them with Content-Length. It needs `pool` or
+	// `split`. Default: the listener's add_content_length.
 	AddContentLength *bool `json:"add_content_length"`
-	// Bandwidth limits how fast each response is sent. It works with Pool, Split or Files.
+	// Bandwidth limits the download speed of each response. It needs `pool`, `split` or `files`.
 	Bandwidth *Bandwidth `json:"bandwidth"`
 
-	// Needs makes the route answer 503 while one of these pools has too few working servers, unless the first
-	// unmet need sets another action. With Respond, it makes a health endpoint that tells other systems whether
-	// the site should get clients.
+	// Needs makes the route respond with 503 while one of these pools has too few available servers, unless the first unmet
+	// need sets another action. With `respond`, it makes a health endpoint that tells other systems whether the site should
+	// get traffic.
 	Needs []Need `json:"needs" max:"32"`
 
-	// ErrorPages replace the bodies of the servers' responses with these statuses.
+	// ErrorPages are custom error pages that replace the bodies of the servers' responses with these statuses.
 	ErrorPages []ErrorPage `json:"error_pages" max:"100"`
-	// FailurePages replace the bodies of the errors that the proxy generates when no server of the route answers:
-	// 502, 503 or 504. They take precedence over the listener's error_pages.
+	// FailurePages are custom error pages for the errors that the proxy generates when no server of the route responds: 502,
+	// 503 or 504. They take precedence over the listener's error_pages.
 	FailurePages []ErrorPage `json:"failure_pages" max:"3"`
-	// FailureHeaders replace the listener's failure_headers once the route is chosen. So they are missing if the
-	// listener itself refuses a request, as client_limit does.
+	// FailureHeaders are headers to add to the errors that the proxy itself generates. They replace the listener's
+	// failure_headers once the route is selected, so they are missing if the listener itself refuses a request, as
+	// client_limit does.
 	FailureHeaders map[string]string `json:"failure_headers" keys:"response_header" max:"64"`
-	// RetryOn are statuses after which a request is retried once on another server. This applies to idempotent
-	// requests without a body, such as GET, while the pool's retry budget lasts. 504 also covers a server that sends
-	// nothing within the pool's response timeout.
+	// RetryOn are the statuses after which a request is retried once on another server. This applies to idempotent requests
+	// without a body, such as GET, within the pool's retry budget. 504 also covers a server that sends nothing within the
+	// pool's response timeout.
 	RetryOn []int `json:"retry_on" range:"400..599" max:"200"`
-	// ErrorPools are pools that answer instead of the route's servers: for example, another application for
-	// missing pages, or a fallback site for when no server works. They apply after RetryOn.
+	// ErrorPools are fallback pools that respond instead of the route's servers: for example, another application for
+	// missing pages, or a sorry server for when no server works. They apply after retry_on.
 	ErrorPools []ErrorPool `json:"error_pools" max:"8"`
 
-	Mirror   *Mirror   `json:"mirror"`                  // sends copies of requests to another pool; with Pool or Split
-	Rewrite  *Rewrite  `json:"rewrite" role:"template"` // changes requests and responses; with Pool or Split, and for responses also with Files
-	Auth     *Auth     `json:"auth"`
-	Tracing  *Traced   `json:"tracing"`  // overrides the listener's tracing
-	Compress *Compress `json:"compress"` // compresses responses, in place of the listener's; with Pool, Split or Files
-	Cache    *Cache    `json:"cache"`    // answers from memory; with Pool or Split
-	WAF      *WAF      `json:"waf"`      // looks for attacks, in place of the listener's; with Pool, Split or Files
+	Mirror   *Mirror   `json:"mirror"`                  // traffic mirroring (shadowing): sends copies of requests to another pool; it needs `pool` or `split`
+	Rewrite  *Rewrite  `json:"rewrite" role:"template"` // rewrites URLs, headers and response bodies; it needs `pool` or `split`, or for responses, `files`
+	Auth     *Auth     `json:"auth"`                    // requires authentication, and replaces the listener's auth
+	Tracing  *Traced   `json:"tracing"`                 // overrides the listener's tracing
+	Compress *Compress `json:"compress"`                // compresses responses, and replaces the listener's compress; it needs `pool`, `split` or `files`
+	Cache    *Cache    `json:"cache"`                   // caches responses in memory; it needs `pool` or `split`
+	WAF      *WAF      `json:"waf"`                     // the web application firewall, which replaces the listener's waf; it needs `pool`, `split` or `files`
 }
 
-// Need is how many servers of a pool must work, as seen by the node that handles the request. Only servers
-// that get new requests count: backups only while no primary does, and none while the pool fails open.
+// Need requires a number of available servers in a pool, as seen by the node that handles the request. Only servers that
+// get new requests count: backups only while no primary does, and none while the pool fails open.
 type Need struct {
-	Pool    string `json:"pool" required:"true" ref:"pools"`
-	Servers int    `json:"servers" default:"1" range:"1..1000"`
-	// Below inverts the need: it is met while fewer servers work. Use it for a route that is a fallback for the pool.
+	Pool    string `json:"pool" required:"true" ref:"pools"`    // the pool whose servers are counted
+	Servers int    `json:"servers" default:"1" range:"1..1000"` // how many of its servers must be available
+	// Below inverts the need: it is met while fewer servers are available. Use it for a route that is a fallback for the
+	// pool.
 	Below bool `json:"below"`
-	// SparePool gets the route's requests while the need is not met, in place of its pool or split. Unlike backups, its
-	// servers have their own health check and balance.
+	// SparePool gets the route's requests while the need is not met, instead of its pool or split. Unlike backups, its
+	// servers have their own health check and balancing algorithm.
 	SparePool string `json:"spare_pool" ref:"pools"`
-	// Respond is the answer while the need is not met, in place of 503: for example, a maintenance page. Its texts
-	// have no variables, and clients get it without auth.
+	// Respond is the response while the need is not met, instead of 503: for example, a maintenance page. It cannot use
+	// variables, and clients get it without authentication.
 	Respond *Respond `json:"respond"`
 }
 
-// Bandwidth limits how fast a client gets the body of one response, after compression. Each response counts by itself,
-// so add a limit of requests in flight to bound a client. The server's connection stays busy until the client has nearly
-// all. Uploads and WebSockets have no limit.
+// Bandwidth limits the download speed of one response body, after compression. Each response counts separately, so also
+// limit the concurrent requests to bound a client. The connection to the server stays busy until the client has received
+// nearly everything. Uploads and WebSockets are not limited.
 type Bandwidth struct {
-	Rate  int64 `json:"rate" required:"true" range:"1..1099511627776" unit:"bytes"` // bytes a second; those of the first second are sent at once
-	After int64 `json:"after" range:"0..1099511627776" unit:"bytes"`                // bytes at the beginning of a response that do not count
+	Rate  int64 `json:"rate" required:"true" range:"1..1099511627776" unit:"bytes"` // the speed limit per second; the bytes of the first second are sent at once
+	After int64 `json:"after" range:"0..1099511627776" unit:"bytes"`                // how much of each response is sent before the limit applies
 }
 
-// Share is a pool's part of a split, by weight.
+// Share is one pool's part of a weighted traffic split, as for canary and blue/green deployments.
 type Share struct {
-	Pool   string `json:"pool" required:"true" ref:"pools"`
-	Weight int    `json:"weight" required:"true" always:"true" range:"0..256"`
+	Pool   string `json:"pool" required:"true" ref:"pools"`                    // the pool that gets this part of the requests
+	Weight int    `json:"weight" required:"true" always:"true" range:"0..256"` // the size of this part, relative to the sum of all weights; with 0, the pool gets none
 }
 
-// Redirect answers with a redirect to another URL. Parts that are left out are taken from the request.
+// Redirect responds with an HTTP redirect. Parts of the URL that are not set are taken from the request.
 type Redirect struct {
-	Scheme string `json:"scheme" words:"http https"`
-	Host   string `json:"host" format:"host"`
-	// Port is the port of the new URL. If it is not set and Scheme or Host differs from the request's, the
-	// scheme's standard port is used.
+	Scheme string `json:"scheme" words:"http https"` // the scheme of the new URL; default: the request's
+	Host   string `json:"host" format:"host"`        // the host of the new URL; default: the request's
+	// Port is the port of the new URL. If it is not set and `scheme` or `host` differs from the request's, the scheme's
+	// standard port is used.
 	Port uint16 `json:"port" range:"1..65535"`
-	// Path replaces the whole path, or with Prefix the part that the route's path matched. The query stays, unless
-	// Path has one, as in /user?id=$1. An empty query, as in /new?,
-	// removes it.
+	// Path replaces the whole path, or with `prefix`, the part that the route's path matched. The query stays, unless the
+	// new path has one, as in /user?id=$1. An empty query, as in /new?, removes it.
 	Path   string `json:"path" format:"redirect_path"`
-	Prefix bool   `json:"prefix"`
-	Status int    `json:"status" default:"302" words:"301 302 303 307 308"`
-	// Headers are added to the response.
+	Prefix bool   `json:"prefix"`                                           // makes `path` replace only the prefix that the route matched, and keeps the rest of the path
+	Status int    `json:"status" default:"302" words:"301 302 303 307 308"` // the status of the redirect: 301 and 308 are permanent, and 307 and 308 keep the method
+	// Headers are headers to add to the response.
 	Headers map[string]string `json:"headers" keys:"response_header" format:"header_value" max:"64"`
 }
 
-// Respond answers with a fixed response.
+// Respond sends a fixed response, such as a maintenance page, without contacting a server.
 type Respond struct {
-	Status      int               `json:"status" required:"true" range:"200..599"`
-	ContentType string            `json:"content_type" format:"media_type"` // default text/plain, if there is a body
-	Body        string            `json:"body" max:"65536"`
-	Headers     map[string]string `json:"headers" keys:"response_header" format:"header_value" max:"64"`
-	// Close closes the connection instead, without any response, as return 444 does with nginx. With HTTP/2, it
-	// ends only the request. The access log still records the status.
+	Status      int               `json:"status" required:"true" range:"200..599"`                       // the HTTP status of the response
+	ContentType string            `json:"content_type" format:"media_type"`                              // the Content-Type of the body; default: text/plain, if there is a body
+	Body        string            `json:"body" max:"65536"`                                              // the body of the response
+	Headers     map[string]string `json:"headers" keys:"response_header" format:"header_value" max:"64"` // headers to add to the response
+	// Close closes the connection without any response, like `return 444` in nginx. With HTTP/2, it ends only the request.
+	// The access log still records the status.
 	Close bool `json:"close"`
 }
 
@@ -179,9 +181,9 @@ func (r *Route) sidePools() []string {
 	return names
 }
 
-// Mirror sends copies of requests to a pool and drops its answers.
+// Mirror is traffic mirroring (shadowing): it sends copies of requests to a pool, and discards its responses.
 type Mirror struct {
-	Pool    string  `json:"pool" required:"true" ref:"pools"`
+	Pool    string  `json:"pool" required:"true" ref:"pools"`      // the pool that gets the copies
 	Percent float64 `json:"percent" default:"100" range:"(0..100"` // the percentage of requests to copy
 }
 

@@ -11,36 +11,38 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/schema"
 )
 
-// RouteLimit limits each client of a route across all nodes (see ClientLimit): its rate, its requests in
-// flight, or both. Further requests are refused. All routes together may have 1000 limits, each of which takes
-// about 1 MB of memory. All limits of a zone count as one.
+// RouteLimit is a rate limit, a concurrency limit or both, for each client of a route. Like a listener's client_limit,
+// it holds across all nodes. Requests beyond it are refused. All routes together may have 1000 limits, each of which
+// takes about 1 MB of memory. All limits of a zone count as one.
 type RouteLimit struct {
-	// Zone is a name under which several routes count together, also in different listeners. All limits of a zone
-	// must be equal, except for refusal_status, so change them together with apply or edit. Without a zone, each route counts by itself.
+	// Zone is a name under which several routes share one limit, also in different listeners. All limits of a zone must be
+	// equal, except for refusal_status, so change them together with `pharos apply` or `pharos edit`. Without a zone, each
+	// route counts separately.
 	Zone string `json:"zone" format:"name"`
-	// Key says how a client is identified, as in ClientLimit. token is what the client sends in Authorization.
-	// With all, the limit holds for all clients together.
+	// Key is what identifies a client, as in a listener's client_limit.
 	Key  RouteKey `json:"key" default:"address" words:"address header cookie token query header_address all"`
-	Name string   `json:"name" format:"token"` // the name of the header field, cookie or parameter
+	Name string   `json:"name" format:"token"` // the name of the header, cookie or query parameter for `key`
 	// Per makes the limit count separately for each host, each path, each query, or each combination of those listed.
 	// A client gets the whole limit for each path or query that it invents.
 	Per []RequestComponent `json:"per" words:"host path query" max:"3"`
-	// WithoutKey says what happens to a request that lacks the header field, the cookie, the parameter or the token, or has an empty one. Default: by_address.
+	// WithoutKey is how a request is limited if the header, cookie, parameter or token is missing or empty. Default:
+	// by_address.
 	WithoutKey WithoutKey `json:"without_key" words:"by_address unlimited"`
-	Rate       float64    `json:"rate" range:"0.001..1000000" off:"0"` // requests a second; 0: off
-	// Burst is how many requests may arrive at once. Default: rate, rounded up.
+	Rate       float64    `json:"rate" range:"0.001..1000000" off:"0"` // the rate limit, in requests per second
+	// Burst is how many requests may arrive at once. Default: `rate`, rounded up.
 	Burst int `json:"burst" range:"1..10000000"`
-	// Status makes the rate count only requests that end with one of these statuses, such as failed logins: [401,
-	// 403], or all errors of clients: ["400-499"]. A client that has used up its burst is refused at the route,
-	// until the rate allows it another request. Requests that are already in flight are counted afterwards, up to
-	// eight times the burst. Requests that the listener's auth refuses do not reach a route, and are not counted.
+	// Status makes the rate count only requests that end with one of these statuses: [401, 403] for failed logins (brute
+	// force protection), or ["400-499"] for all client errors. This includes requests that the route's or the listener's
+	// auth refuses. A client that has used up its burst is refused on the route until the rate allows another request.
+	// Requests that are already in flight are counted afterwards, up to eight times the burst.
 	Status []int `json:"status" statuses:"true"`
-	// Ban is how long the route refuses a client once it has exceeded the rate, as in ClientLimit.
+	// Ban is how long the route refuses a client once it has exceeded the rate, as in a listener's client_limit.
 	Ban      time.Duration `json:"ban" range:"1s..168h"`
-	Requests int           `json:"requests" range:"0..1000000"` // the maximum number of requests in flight; 0: off
-	// RefusalStatus is the status for clients that exceed the limit. Default: 429.
+	Requests int           `json:"requests" range:"0..1000000"` // the maximum number of concurrent requests of a client; 0 means no limit
+	// RefusalStatus is the HTTP status for clients that exceed the limit. Default: 429.
 	RefusalStatus int `json:"refusal_status" range:"403..599"`
-	// IPv6Prefix is the length of the prefix that counts as one client, since a client can use any address in its prefix.
+	// IPv6Prefix is the length of the IPv6 prefix that counts as one client, since a client can use any address in its
+	// prefix.
 	IPv6Prefix int `json:"ipv6_prefix" default:"64" range:"16..128"`
 }
 
@@ -49,12 +51,12 @@ type RouteKey string
 
 // The keys.
 const (
-	RouteKeyAddress RouteKey = "address"
-	RouteKeyHeader  RouteKey = "header"
-	RouteKeyCookie  RouteKey = "cookie"
-	RouteKeyQuery   RouteKey = "query"
-	RouteKeyToken   RouteKey = "token" // what the client sends in Authorization
-	RouteKeyAll     RouteKey = "all"   // all clients count as one
+	RouteKeyAddress RouteKey = "address" // the client's IP address
+	RouteKeyHeader  RouteKey = "header"  // the value of the header in `name`, such as an API key
+	RouteKeyCookie  RouteKey = "cookie"  // the value of the cookie in `name`
+	RouteKeyQuery   RouteKey = "query"   // the value of the query parameter in `name`
+	RouteKeyToken   RouteKey = "token"   // the value of the Authorization header
+	RouteKeyAll     RouteKey = "all"     // all clients count as one
 )
 
 // RequestComponent is a part of a request for whose values a limit counts separately.

@@ -11,31 +11,30 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/formats"
 )
 
-// Server is one backend. Its name is unique in its pool.
+// Server is one backend server of a pool.
 type Server struct {
-	Name string `json:"name" required:"true" format:"name"`
-	// Address is an IP address or host name with a port, such as 10.0.1.10:8080 or app.internal:8080. Each node
-	// looks a host name up by itself (see resolvers), and follows its changes. All addresses that it finds are
-	// used, and each has the server's weight, limit and health check. Or it is a unix socket, such as
-	// unix:/run/app.sock: each node uses its local socket at that path, and Pharos needs write permission for it.
+	Name string `json:"name" required:"true" format:"name"` // the server's name in commands, logs and metrics, which is unique in its pool
+	// Address is an IP address or host name with a port, such as 10.0.1.10:8080 or app.internal:8080, or a unix socket, such
+	// as unix:/run/app.sock. Each node resolves a host name itself (see `resolvers`), and follows its changes. All its
+	// addresses are used, and each has the server's weight, limit and health check. With a unix socket, each node uses its
+	// local socket at that path, and Pharos needs write permission for it.
 	Address     Endpoint `json:"address" required:"true" format:"server_address"`
-	Weight      *int     `json:"weight" default:"1" filled:"true" range:"0..256"` // with 0, the server gets no new requests
-	Backup      bool     `json:"backup"`                                          // used only when no primary is usable; see all_backups
-	Unchecked   bool     `json:"unchecked"`                                       // the pool's health check leaves the server out, so it counts as healthy; use it for a backup that only shows an error page
-	MaxRequests int      `json:"max_requests" range:"0..10000000"`                // the limit of requests in flight; it overrides the pool's max_requests_per_server unless it is 0
-	// CheckPort is where this server is checked, in place of health_check.port: for example, with several
+	Weight      *int     `json:"weight" default:"1" filled:"true" range:"0..256"` // the server's share of the traffic, relative to the other servers; with 0, it gets no new requests
+	Backup      bool     `json:"backup"`                                          // makes it a backup server, which is used only when no primary is available; see all_backups
+	Unchecked   bool     `json:"unchecked"`                                       // excludes the server from the pool's health check, so it counts as healthy; use it for a backup that only shows an error page
+	MaxRequests int      `json:"max_requests" range:"0..10000000"`                // the limit of concurrent requests to this server; it overrides the pool's max_requests_per_server unless it is 0
+	// CheckPort is the port for this server's health check, instead of health_check.port: for example, with several
 	// instances on one machine.
 	CheckPort uint16 `json:"check_port" range:"1..65535"`
-	// CheckAddress is where this server is checked, in place of health_check.address: for example, in a management
-	// network.
+	// CheckAddress is the IP address for this server's health check, instead of health_check.address: for example, in a
+	// management network.
 	CheckAddress netip.Addr `json:"check_address"`
-	// CheckHost is like check_address, but a host name, such as that of the Patroni behind a PgBouncer. It is
-	// looked up as the names of servers are, and the check goes to its first address. While it has no address, the
-	// server gets no work.
+	// CheckHost is like check_address, but a host name, such as that of the Patroni behind a PgBouncer. It is resolved like
+	// the names of servers, and the check goes to its first address. While it has no address, the server gets no traffic.
 	CheckHost string `json:"check_host" format:"server_host"`
-	AgentPort uint16 `json:"agent_port" range:"1..65535"` // where this server's agent listens, in place of agent.port
-	// Connection overrides the pool's connection settings for this server. Absent: as the pool says. Two servers may have
-	// the same address if only one has tls, or if they differ in tls.server_name or send_proxy.
+	AgentPort uint16 `json:"agent_port" range:"1..65535"` // the port of this server's agent, instead of agent.port
+	// Connection overrides the pool's connection settings for this server. Two servers may have the same address if only one
+	// has tls, or if they differ in tls.server_name or send_proxy. Default: the pool's settings.
 	Connection *Connection `json:"connection" null:"write {} for a connection in clear and without a PROXY header, or remove it to use the settings of the pool"`
 }
 
@@ -78,13 +77,12 @@ func (s Server) checkProbeAddress(c *Checker, path string) {
 	}
 }
 
-// Connection overrides the pool's connection settings for one server. It replaces all three keys of the pool,
-// so {} means in clear text, by HTTP/1.1 and without a PROXY header. Health checks follow it as they follow
-// the pool's keys.
+// Connection overrides the pool's connection settings for one server. It replaces all three keys of the pool, so `{}`
+// means plain text, HTTP/1.1 and no PROXY header. Health checks follow it as they follow the pool's keys.
 type Connection struct {
-	TLS       *PoolTLS    `json:"tls" described:"later"`           // absent: in clear text
-	HTTP2     bool        `json:"http2"`                           // the same as http2 of a pool
-	SendProxy ProxyHeader `json:"send_proxy" words:"v1 v2 v2_tls"` // absent: no header
+	TLS       *PoolTLS    `json:"tls" described:"later"`           // uses TLS to this server; default: plain text
+	HTTP2     bool        `json:"http2"`                           // uses HTTP/2 to this server, like http2 of a pool
+	SendProxy ProxyHeader `json:"send_proxy" words:"v1 v2 v2_tls"` // sends a PROXY protocol header of this version, like send_proxy of a pool; default: no header
 }
 
 // ConnectionTo returns the connection settings for one of AllServers.

@@ -9,26 +9,28 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/formats"
 )
 
-// Tracing makes the nodes send traces of requests to a collector by OTLP, the protocol of OpenTelemetry. Each
-// request to a listener of http or https belongs to the trace that its client names by traceparent, or begins
-// one (W3C Trace Context). Servers get traceparent too. For each sampled request, the collector gets a span
-// for the request, one for each attempt at a server, and one for each wait in a queue.
+// Tracing is distributed tracing: the nodes send traces of requests to an OpenTelemetry collector by OTLP. Each request
+// to an HTTP or HTTPS listener continues the trace in its traceparent header, or starts one (W3C Trace Context). Servers
+// get traceparent too. For each sampled request, the collector gets a span for the request, one for each attempt at a
+// server, and one for each wait in a queue.
 type Tracing struct {
-	// OTLP is the collector: http://collector:4318 or https:// for OTLP over HTTP, grpc://collector:4317 or grpcs://
-	// for gRPC. With HTTP, /v1/traces is added to the path.
+	// OTLP is the collector's endpoint: http://collector:4318 or https:// for OTLP over HTTP, and grpc://collector:4317 or
+	// grpcs:// for gRPC. With HTTP, /v1/traces is added to the path.
 	OTLP string `json:"otlp" required:"true" format:"otlp" max:"2048"`
-	// Sample is the share of requests that are sampled: 0.01 is one in a hundred, 1 is all.
+	// Sample is the sampling rate, as a fraction of the requests: 0.01 is one in a hundred, and 1 is all.
 	Sample *float64 `json:"sample" default:"0.01" range:"0..1"`
-	// Callers selects the clients whose sampling decision in traceparent overrides sample. With all, any client
-	// can cause any number of spans.
+	// Callers selects the clients whose sampling decision in traceparent overrides `sample`. With all, any client can cause
+	// any number of spans.
 	Callers TraceCallers `json:"callers" default:"trusted" words:"trusted all none"`
-	Service string       `json:"service" default:"pharos" format:"header_value" max:"255"` // service.name of the spans
-	// Attributes are added to the attributes that describe the node, such as deployment.environment.name: production.
+	Service string       `json:"service" default:"pharos" format:"header_value" max:"255"` // the service.name attribute of the spans
+	// Attributes are resource attributes to add to those that describe the node, such as deployment.environment.name:
+	// production.
 	Attributes map[string]string `json:"attributes" keys:"name" max:"32"`
-	// Headers are sent to the collector, such as Authorization or the key that a hosted collector requires. Their
-	// values are kept encrypted.
+	// Headers are headers to send to the collector, such as Authorization or the API key of a hosted collector. Their values
+	// are stored encrypted.
 	Headers map[string]Secret `json:"headers" keys:"header" max:"16"`
-	// CA are the authorities for the collector's certificate, in PEM; with https:// and grpcs://. Absent: the system's.
+	// CA has the CA certificates, in PEM, that verify the collector, with https:// and grpcs://. Default: the system's trust
+	// store.
 	CA string `json:"ca" format:"certificates" max:"1048576"`
 }
 
@@ -42,10 +44,10 @@ const (
 	TraceCallersNone    TraceCallers = "none"
 )
 
-// Traced says which requests of a listener or route are traced.
+// Traced sets which requests of a listener or route are traced.
 type Traced struct {
-	Enabled *bool    `json:"enabled" default:"true"` // with false, no request is traced, and traceparent is passed on unchanged
-	Sample  *float64 `json:"sample" range:"0..1"`    // overrides the cluster's tracing.sample
+	Enabled *bool    `json:"enabled" default:"true"` // with false, no request is traced, and traceparent is forwarded unchanged
+	Sample  *float64 `json:"sample" range:"0..1"`    // the sampling rate, which overrides the cluster's tracing.sample
 }
 
 // TracingName is the name of the settings for traces in a Change.

@@ -14,65 +14,62 @@ import (
 type Mode string
 
 const (
-	ModeBGP Mode = "bgp" // the nodes announce the VIP to the neighbors
-	ModeARP Mode = "arp" // one node at a time answers for it on its link, by ARP or, for IPv6, by NDP
+	ModeBGP Mode = "bgp" // the nodes announce the VIP to the BGP neighbors, which can spread its traffic over them (anycast, ECMP)
+	ModeARP Mode = "arp" // one node at a time answers for it on its link, by ARP or, for IPv6, by NDP (a floating IP)
 )
 
-// VIP is a virtual IP: one service address, of one or both families, that the
-// nodes share.
+// VIP is a virtual IP: a service address that the nodes share, with IPv4, IPv6 or both.
 type VIP struct {
-	Name string `json:"name" required:"true" format:"name"`
-	// Addresses are the IP addresses of the VIP. Each may belong to only one VIP. In mode arp, one node holds all
-	// of them, each on the interface of its subnet: for example, the addresses on both sides of a gateway.
+	Name string `json:"name" required:"true" format:"name"` // the name by which listeners and commands refer to the VIP
+	// Addresses are the IP addresses of the VIP. Each may belong to only one VIP. In ARP mode, one node holds all of them,
+	// each on the interface of its subnet: for example, the addresses on both sides of a gateway.
 	Addresses []netip.Addr `json:"addresses" required:"true" least:"have at least one address"`
-	Mode      Mode         `json:"mode" default:"bgp" filled:"true" words:"bgp arp"`
-	// Nodes are the nodes that announce the VIP, or answer for it. Absent: all, in mode bgp all that peer with one
-	// of its neighbors.
+	Mode      Mode         `json:"mode" default:"bgp" filled:"true" words:"bgp arp"` // how traffic for the VIP reaches the nodes
+	// Nodes are the nodes that announce the VIP, or answer for it. Default: all nodes, or in BGP mode, all that peer with
+	// one of its neighbors.
 	Nodes []string `json:"nodes" format:"name" max:"1000"`
-	// Group is a name shared by VIPs that must be on the same node, such as one outside and one inside, with
-	// listeners of their own. In mode arp, one node has all of them. In both modes, a node that does not serve one
-	// of them gives up the others too, if another node can serve more of the group. With fail_open: false, it
-	// always gives them up. The VIPs must have the same mode and nodes, and the same keys in arp except for
-	// interfaces.
+	// Group is a name shared by VIPs that must be on the same node, such as an external and an internal one, like a sync
+	// group in keepalived. In ARP mode, one node has all of them. In both modes, a node that does not serve one of them
+	// gives up the others too, if another node can serve more of the group. With `fail_open: false`, it always gives them
+	// up. The VIPs must have the same `mode` and `nodes`, and the same keys in `arp` except for interfaces.
 	Group string `json:"group" format:"name"`
-	// Neighbors are the neighbors that the VIP is announced to. Absent: all.
+	// Neighbors are the BGP neighbors that the VIP is announced to. Default: all.
 	Neighbors []string `json:"neighbors" ref:"neighbors" max:"1000"`
-	// Communities are added to those of the neighbor: "ASN:value" (RFC 1997), or
-	// one of the words graceful-shutdown (RFC 8326), no-export, no-advertise
-	// (RFC 1997) and blackhole (RFC 7999).
+	// Communities are BGP communities to add to those of the neighbor: "ASN:value" (RFC 1997), or one of the words
+	// graceful-shutdown (RFC 8326), no-export, no-advertise (RFC 1997) and blackhole (RFC 7999).
 	Communities []string `json:"communities" format:"community" max:"64" empty:"ok"`
-	// LargeCommunities are added to those of the neighbor: "ASN:function:value"
-	// (RFC 8092).
+	// LargeCommunities are large BGP communities to add to those of the neighbor: "ASN:function:value" (RFC 8092).
 	LargeCommunities []string `json:"large_communities" format:"large_community" max:"64" empty:"ok"`
-	MED              *uint32  `json:"med" range:"0..4294967295"` // overrides the neighbor's value
-	// ASPathPrepend overrides the neighbor's value, for neighbors in another AS.
+	MED              *uint32  `json:"med" range:"0..4294967295"` // the BGP multi-exit discriminator; default: the neighbor's value
+	// ASPathPrepend is how many extra times the local AS is prepended to the AS path, for eBGP neighbors. Default: the
+	// neighbor's value.
 	ASPathPrepend *int `json:"as_path_prepend" range:"0..16"`
-	// LocalPreference overrides the neighbor's value, for neighbors in the local AS.
+	// LocalPreference is the BGP LOCAL_PREF, for iBGP neighbors. Default: the neighbor's value.
 	LocalPreference *uint32 `json:"local_preference" range:"0..4294967295"`
-	// ARP holds the settings for mode arp. Absent: with the defaults.
+	// ARP has the settings for ARP mode, such as the interface, priorities and preemption. Default: the defaults of its
+	// keys.
 	ARP *ARP `json:"arp" null:"write {} for the defaults, or remove it, which means the same"`
-	// MinHealthy makes a node withdraw the VIP if it sees fewer healthy servers than this in any pool that the
-	// VIP's listeners send to. Without it, a node withdraws only if it has no usable server in a pool where another node
-	// has one. Default: 0.
+	// MinHealthy makes a node withdraw the VIP if it sees fewer healthy servers than this in any pool that the VIP's
+	// listeners use. Without it, a node withdraws only if it has no available server in a pool where another node has one.
+	// Default: 0.
 	MinHealthy int `json:"min_healthy" range:"0..10000"`
-	// Check is a health check for a VIP that belongs to another service on the nodes, such as a database or
-	// another proxy. Each node checks its local instance, and does not announce the VIP while that fails. The VIP
-	// needs no listener, and all its ports are open. The keys are those of a pool's health_check, without drain_on, on_down and on_failback.
-	// The port is required, except with command, and the address is the VIP's by default. If the check fails on
-	// all nodes, none has the VIP, unless fail_open is set to true.
+	// Check is a health check for a VIP that belongs to another service on the nodes, such as a database or another proxy,
+	// like a track script in keepalived. Each node checks its local instance, and does not announce the VIP while that
+	// fails. The VIP needs no listener, and all its ports are open. The keys are those of a pool's health_check, without
+	// drain_on, on_down and on_failback. `port` is required, except with `command`, and `address` defaults to the VIP's. If
+	// the check fails on all nodes, none has the VIP, unless fail_open is explicitly true.
 	Check *HealthCheck `json:"check" null:"write {port: PORT} for a TCP check, or remove it for no check" described:"later"`
 	// WithoutListener declares a VIP for other services of the nodes, such as the address of a gateway. It is announced
 	// even without a listener or a check, and all its ports are open. Without this key or a check, a VIP answers only
 	// on the ports of its listeners, and to ICMP.
 	WithoutListener bool `json:"without_listener"`
-	// FailOpen keeps the VIP announced on a degraded node, as long as no node without such a fault could announce
-	// it. The faults are: too few healthy servers, a full disk, a lack of file descriptors, a failed probe,
-	// or some of several listeners not being served. The last node then gives poor service instead of none. The VIP's
-	// own check is among these faults only if true is written out.
+	// FailOpen keeps the VIP announced on a degraded node, as long as no healthy node could announce it. A node is degraded
+	// by too few healthy servers, a full disk, a lack of file descriptors, a failed probe, or by serving only some of the
+	// listeners. The last node then gives poor service instead of none. A failure of the VIP's own `check` is treated like
+	// this only if the key is explicitly true.
 	FailOpen *bool `json:"fail_open" default:"true"`
-	// Probe is how a node probes itself: by a connection, with a request where the listener speaks HTTP, to each
-	// address of each listener of the VIP. The node announces the VIP only after all probes have passed. Absent:
-	// with the defaults.
+	// Probe is how a node tests its own listeners: it connects to each address of each listener of the VIP, and sends a
+	// request to HTTP listeners. The node announces the VIP only after all probes have passed. Default: on.
 	Probe *Probe `json:"probe" null:"write {} for the defaults, or remove it, which means the same"`
 }
 
@@ -81,12 +78,11 @@ func (v *VIP) ForOtherServices() bool { return v.Check != nil || v.WithoutListen
 
 // Probe is how often a node probes its own listeners, and how many probes must fail before it acts.
 type Probe struct {
-	// Interval is the time between probes. It is halved while probes fail, until the failure is confirmed. A
-	// listener that has passed is probed about once a second, and at once when an event loop or its queue stalls.
-	// 0s: the node does not probe.
+	// Interval is the time between probes. It is halved while probes fail, until the failure is confirmed. A listener that
+	// has passed is probed about once a second, and at once when an event loop or its queue stalls.
 	Interval *time.Duration `json:"interval" default:"100ms" range:"20ms..1m" off:"0s"`
-	Timeout  time.Duration  `json:"timeout" default:"100ms" range:"10ms..1m"`
-	Fall     int            `json:"fall" default:"3" range:"1..100"` // the number of consecutive failures after which the listener counts as failed
+	Timeout  time.Duration  `json:"timeout" default:"100ms" range:"10ms..1m"` // how long one probe may take
+	Fall     int            `json:"fall" default:"3" range:"1..100"`          // the number of consecutive failures after which the listener counts as failed
 }
 
 // SelectsNode reports whether a node should announce the VIP.

@@ -6,34 +6,34 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/diag"
 )
 
-// WAF looks for attacks in requests: a web application firewall, with the OWASP core rule set. Bodies are
-// inspected if they are forms, JSON, XML or text; files in forms are not. A route's waf replaces the
-// listener's. `pharos waf report` shows what was found. Begin with detect, as the manual's page on it says.
+// WAF is a web application firewall with the OWASP Core Rule Set (CRS). It inspects bodies if they are forms, JSON, XML
+// or text, but not uploaded files. A route's waf replaces the listener's. `pharos waf report` shows what it found. Start
+// with `mode: detect`: see `pharos docs waf`.
 type WAF struct {
-	Enabled *bool   `json:"enabled" default:"true"` // false on a route turns off the listener's waf for that route
-	Mode    WAFMode `json:"mode" default:"detect" words:"detect block"`
-	// Paranoia is how strict the rules are. Above 1, more and more rules mistake ordinary requests for attacks.
+	Enabled *bool   `json:"enabled" default:"true"`                     // false on a route turns off the listener's waf for that route
+	Mode    WAFMode `json:"mode" default:"detect" words:"detect block"` // whether attacks are only reported, or also blocked
+	// Paranoia is the CRS paranoia level. Each level above 1 adds stricter rules, and causes more false positives.
 	Paranoia int            `json:"paranoia" default:"1" range:"1..4"`
-	Exclude  []WAFExclusion `json:"exclude" max:"200"` // exclusions for false positives; the report suggests them
+	Exclude  []WAFExclusion `json:"exclude" max:"200"` // rule exclusions for false positives; `pharos waf report` suggests them
 	// Applications names the applications behind the proxy, to enable their built-in exclusions for texts with
 	// markup and for passwords.
 	Applications []string `json:"applications" words:"wordpress mediawiki" max:"2"`
-	// Rules are additional rules in the language of ModSecurity (SecLang): SecRule, SecAction, and directives that
-	// change or remove other rules. They come before the core rule set, so that they can also set its variables.
+	// Rules are custom rules in the language of ModSecurity (SecLang): SecRule, SecAction, and directives that change or
+	// remove other rules. They come before the Core Rule Set, so that they can also set its variables.
 	Rules string `json:"rules" max:"262144"`
 	// RulesFiles are files on the nodes with more rules. A change takes effect within seconds. If a file is
 	// invalid, the nodes report it and keep its last good version.
 	RulesFiles []string `json:"rules_files" format:"file" max:"16"`
-	// Responses makes the rules also inspect responses for error messages, source code and directory listings.
-	// With block, a response waits until its beginning has been inspected. Servers are asked not to compress.
+	// Responses makes the rules also inspect responses for error messages, source code and directory listings. With `mode:
+	// block`, a response waits until its start has been inspected. Servers are asked not to compress.
 	Responses bool `json:"responses"`
-	// MaxBody is how many bytes of a body the rules see. The contents of files in a form do not count. A request may also have one
-	// parameter, cookie or JSON value for each 128 of these bytes: at least 1024, and at most 10,000.
+	// MaxBody is how much of a body the rules inspect. Uploaded files do not count. A request may also have one parameter,
+	// cookie or JSON value for each 128 of these bytes: at least 1024, and at most 10,000.
 	MaxBody int `json:"max_body" default:"131072" range:"1024..4194304" unit:"bytes"`
 	// MaxTime is how long the inspection of a request may take, including the time in the queue.
 	MaxTime time.Duration `json:"max_time" default:"1s" range:"10ms..1m"`
-	// BeyondLimits says what happens to a request that exceeds max_body or max_time, if the rules have found
-	// nothing until then. With pass, a client can get an attack past the rules by making its request long.
+	// BeyondLimits is what happens to a request that exceeds max_body or max_time, if the rules have found nothing until
+	// then. With pass, a client can get an attack past the rules by making its request long.
 	BeyondLimits WAFBeyond `json:"beyond_limits" default:"block" words:"pass block"`
 }
 
@@ -43,7 +43,7 @@ type WAFMode string
 // The modes.
 const (
 	WAFDetect WAFMode = "detect" // the request passes, and appears in the report; no request waits for the rules
-	WAFBlock  WAFMode = "block"  // the request gets 403, with an id that is also in the access log and the report
+	WAFBlock  WAFMode = "block"  // the request gets 403, with an ID that is also in the access log and the report
 )
 
 // WAFBeyond says what happens to a request that exceeds a limit.
@@ -51,21 +51,20 @@ type WAFBeyond string
 
 // The values of WAFBeyond.
 const (
-	WAFBeyondPass  WAFBeyond = "pass"
+	WAFBeyondPass  WAFBeyond = "pass"  // the request is forwarded
 	WAFBeyondBlock WAFBeyond = "block" // the request gets 413 or 503
 )
 
-// WAFExclusion turns off the rules that Rules or Tags name, for some requests or parts of them. With one of
-// Parameter, Header and Cookie, the rules still inspect the rest of the request. A rule that counts that header is
-// turned off whole. In these and in Path, a *
-// stands for any text.
+// WAFExclusion turns off the rules in `rules` or `tags`, for some requests or parts of them. With one of `parameter`,
+// `header` and `cookie`, the rules still inspect the rest of the request. A rule that counts that header is turned off
+// entirely. In these three keys and in `path`, `*` is a wildcard.
 type WAFExclusion struct {
-	Rules     []string `json:"rules" alias:"rule" format:"waf_rule" max:"100"` // numbers such as 942100, and ranges such as 942100-942199
-	Tags      []string `json:"tags" alias:"tag" format:"waf_text" max:"100"`   // rule tags, such as attack-sqli
-	Parameter string   `json:"parameter" format:"waf_text" max:"256"`          // a parameter of the query or of a form; in JSON, its path, such as json.user.name
-	Header    string   `json:"header" format:"waf_text" max:"256"`
-	Cookie    string   `json:"cookie" format:"waf_text" max:"256"`
-	Path      string   `json:"path" format:"waf_text" max:"1024"` // the whole path of the request
+	Rules     []string `json:"rules" alias:"rule" format:"waf_rule" max:"100"` // the rule IDs to turn off, such as 942100, or ranges such as 942100-942199; write `rule` for a single one
+	Tags      []string `json:"tags" alias:"tag" format:"waf_text" max:"100"`   // the tags of the rules to turn off, such as attack-sqli; write `tag` for a single one
+	Parameter string   `json:"parameter" format:"waf_text" max:"256"`          // the query or form parameter that the rules skip; in JSON, its path, such as json.user.name
+	Header    string   `json:"header" format:"waf_text" max:"256"`             // the header that the rules skip
+	Cookie    string   `json:"cookie" format:"waf_text" max:"256"`             // the cookie that the rules skip
+	Path      string   `json:"path" format:"waf_text" max:"1024"`              // limits the exclusion to requests whose whole path matches
 }
 
 // check checks the rules for several fields together.

@@ -52,6 +52,7 @@ pools:
       - {name: node_04, address: 10.0.1.11:8080, connection: {send_proxy: v1}}
       - {name: node_05, address: 10.0.2.10:8443, connection: {tls: {server_name: far.internal}, http2: true}}
   - name: shadow
+    slow_start: 30s
     health_check: {grpc: ""}
     tls: {insecure_skip_verify: true, send_host: true}
     send_proxy: v2

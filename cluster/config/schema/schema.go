@@ -40,7 +40,6 @@ import (
 //	null      advice on what to write instead of a key without a value
 //	always    the field is written even if it is zero
 //	statuses  the field is a list of HTTP statuses, in which ranges are allowed
-//	lists     a type of text whose words the reference lists with the field
 //	role      a special meaning of the field: see the constants of type role
 //	described "later" if the reference describes the field's record with another field
 

@@ -714,6 +714,7 @@ pools:
   - name: shadow
     balance: round_robin
     health_check: {grpc: "", interval: 2s, timeout: 2s, fall: 3, rise: 5}
+    slow_start: 30s
     tls: {insecure_skip_verify: true, send_host: true}
     send_proxy: v2
     servers:

@@ -42,17 +42,17 @@ type FilterDefinition struct {
 var filterTable = []FilterDefinition{
 	{FilterLower, "lower", "changes A to Z to lower case"},
 	{FilterUpper, "upper", "changes a to z to upper case"},
-	{FilterField, "field 1 '.'", "field 2 '/' splits the value at each of the quoted characters, and takes the second part; -1 is the last one"},
-	{FilterWord, "word 1 '/'", "is like field, but empty parts do not count"},
-	{FilterItem, "item -1", "item -1 takes the last comma-separated value among all header fields of the name; it must follow header.NAME directly"},
-	{FilterCount, "count", "gives the number of comma-separated values in all header fields of the name; it must follow header.NAME directly"},
+	{FilterField, "field 1 '.'", "`field 2 '/'` splits the value at each of the quoted characters, and takes the second part; -1 is the last one"},
+	{FilterWord, "word 1 '/'", "is like `field`, but empty parts do not count"},
+	{FilterItem, "item -1", "`item -1` takes the last comma-separated value among all headers of that name; it must follow header.NAME directly"},
+	{FilterCount, "count", "gives the number of comma-separated values in all headers of that name; it must follow header.NAME directly"},
 	{FilterAddress, "address", "keeps an IP address without its port, and makes other values empty"},
-	{FilterReplace, "replace 'old' 'new'", "replace '^Bearer (.*)' '$1' replaces the first match of an RE2 regex; $1 to $9 are its groups, and $$ is the character $; a value that would grow by more than 64 KiB becomes empty"},
-	{FilterReplaceAll, "replace_all 'old' 'new'", "is like replace, for each match; a value with more than 256 matches becomes empty"},
-	{FilterURLEncode, "url_encode", "percent-encodes everything except letters, digits and -._~"},
+	{FilterReplace, "replace 'old' 'new'", "`replace '^Bearer (.*)' '$1'` replaces the first match of an RE2 regex; `$1` to `$9` are its groups, and `$$` is a literal `$`; a value that would grow by more than 64 KiB becomes empty"},
+	{FilterReplaceAll, "replace_all 'old' 'new'", "is like `replace`, for each match; a value with more than 256 matches becomes empty"},
+	{FilterURLEncode, "url_encode", "percent-encodes everything except letters, digits and `-._~`"},
 	{FilterURLDecode, "url_decode", "decodes a value of a query, in which + stands for a space"},
 	{FilterBase64, "base64", "encodes the value in base64, with padding"},
-	{FilterDefault, "default 'none'", "default 'none' replaces an empty value"},
+	{FilterDefault, "default 'none'", "`default 'none'` replaces an empty value"},
 }
 
 // Filters returns all filters, in the order of the configuration reference. The caller must not change them.

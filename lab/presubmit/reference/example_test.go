@@ -124,3 +124,28 @@ func withTopLevelKey(example string) string {
 	}
 	return example
 }
+
+func TestEveryKeyHasAMeaning(t *testing.T) {
+	goName := regexp.MustCompile(`\b[A-Z][a-z]+[A-Z]\w*`)
+	for dir, examples := range map[string]string{"cluster/config": "cluster/config/everykey", "node/nodefile": "node/nodefile/testdata/example/pharos.yaml"} {
+		m, names := modelOf(t, dir, examples), map[string]bool{}
+		for _, record := range m.order {
+			for _, f := range m.fields(record) {
+				names[f.Names[0].Name] = true
+			}
+		}
+		for _, record := range m.order {
+			for _, f := range m.fields(record) {
+				meaning := m.describe(f).meaning
+				if len(strings.Fields(meaning)) < 3 {
+					t.Errorf("%s: %s.%s needs a comment that says what it means, not %q", dir, record, f.Names[0].Name, meaning)
+				}
+				for _, name := range goName.FindAllString(meaning, -1) {
+					if names[name] && !strings.Contains("FastCGI MySQL SameSite", name) {
+						t.Errorf("%s: the comment of %s.%s names the field %s: users know only its key", dir, record, f.Names[0].Name, name)
+					}
+				}
+			}
+		}
+	}
+}

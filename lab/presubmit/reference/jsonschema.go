@@ -81,9 +81,10 @@ func (m model) jsonSchema() ([]byte, error) {
 	return append(text, '\n'), err
 }
 
-// recordRule has no type, since it depends on the key whether a record may be null.
+// recordRule has no type, since it depends on the key whether a record may be null. It has no description either:
+// editors would show that instead of the key's.
 func (m model) recordRule(record string) rule {
-	r := rule{Description: about(m.records[record]), Others: false, Properties: mapping{}}
+	r := rule{Others: false, Properties: mapping{}}
 	for _, f := range m.fields(record) {
 		tag := tagOf(f)
 		key, own := tag.Get("json"), m.keyRule(record, f)
@@ -268,7 +269,7 @@ func asJSON(v any) any {
 		return all
 	}
 	n := v.(*yaml.Node)
-	if tag := n.ShortTag(); tag == "!!int" || tag == "!!float" || tag == "!!bool" {
+	if n.Tag == "!!int" || n.Tag == "!!float" || n.Tag == "!!bool" {
 		return jsontext.Value(n.Value)
 	}
 	return n.Value

@@ -25,7 +25,11 @@ import (
 // compiled generates the schema, and gives it to a validator, which also checks it against draft 7.
 func compiled(t *testing.T) *jsonschema.Schema {
 	t.Helper()
-	text, err := modelOf(t, "cluster/config", "cluster/config/everykey").jsonSchema()
+	m := modelOf(t, "cluster/config", "cluster/config/everykey")
+	if _, err := m.page(); err != nil { // as in generate.sh: both use the same examples
+		t.Fatal(err)
+	}
+	text, err := m.jsonSchema()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -153,6 +157,9 @@ func TestEachKeyTakesWhatTheDecoderTakes(t *testing.T) {
 			for _, example := range own.Examples {
 				if err := own.Validate(example); err != nil {
 					t.Errorf("the example: %v", err)
+				}
+				if _, quoted := example.(string); quoted && (field.Type.Kind() == reflect.Bool || field.Type.Kind() == reflect.Uint16) {
+					t.Errorf("%s: the example %q is a string", own.Location, example)
 				}
 			}
 			if own.Default != nil {

@@ -19,25 +19,35 @@ type key struct {
 
 func (m model) describe(f *ast.Field) key {
 	tag := tagOf(f)
-	text, absent := withoutDefault(strings.TrimSpace(withoutName(f.Names[0].Name, f.Doc) + " " + sentence(f.Comment.Text())))
-	if inner := m.records[m.recordIn(f.Type)]; text == "" && inner != nil {
-		text, _, _ = strings.Cut(about(inner), ". ")
-	}
+	text, absent := withoutDefault(strings.TrimSpace(withoutName(f.Names[0].Name, sentence(f.Doc.Text())) + " " + sentence(f.Comment.Text())))
 	if own := fallback(f.Type, tag); own != "" {
 		absent = own
 	}
 	if text != "" {
 		text = strings.TrimSuffix(upper(text), ".") + "."
 	}
-	return key{text, m.takes(f.Type, tag), absent}
+	return key{marked(text), m.takes(f.Type, tag), marked(absent)}
 }
 
-// about returns the comment of a record.
-func about(record *ast.TypeSpec) string { return upper(withoutName(record.Name.Name, record.Doc)) }
+// about returns the comment of a record, with its paragraphs.
+func about(record *ast.TypeSpec) string {
+	paragraphs := strings.Split(record.Doc.Text(), "\n\n")
+	for i, p := range paragraphs {
+		paragraphs[i] = sentence(p)
+	}
+	return marked(upper(withoutName(record.Name.Name, strings.Join(paragraphs, "\n\n"))))
+}
+
+// code matches what is in backquotes already, a variable, or a name with an underscore.
+var code = regexp.MustCompile("`[^`]*`" + `|\$\{[^}]*\}|\b[a-z][a-z0-9.]*_[a-z0-9_.]*[a-z0-9]\b`)
+
+// marked puts backquotes around variables and keys, so that comments need them only for keys that are also English words.
+func marked(text string) string {
+	return code.ReplaceAllStringFunc(text, func(s string) string { return "`" + strings.Trim(s, "`") + "`" })
+}
 
 // withoutName removes the name with which a doc comment starts, since the key stands before the text.
-func withoutName(name string, doc *ast.CommentGroup) string {
-	text := sentence(doc.Text())
+func withoutName(name, text string) string {
 	for _, verb := range []string{" is ", " are ", " "} {
 		if rest, ok := strings.CutPrefix(text, name+verb); ok {
 			return rest

@@ -34,7 +34,10 @@ type Pool struct {
 // Empty has nothing to set. Nobody has to name it.
 type Empty struct{}
 
-// Spare stands in.
+// Spare stands in
+// for ${pool}.
+//
+// See max_fails.
 type Spare struct {
 	Rank int ` + "`json:\"rank\"`" + `
 }
@@ -81,7 +84,7 @@ One set.
 | 'on' | On (RFC 1) is sent. | true or false | 'false' |
 | 'most' | What it may have. It is the default size. | size in bytes; 1KiB to 3MiB | no limit |
 | [spare.](#poolsspare) | A standby. More follows. | mapping | none |
-| [other.](#poolsother) | Has nothing to set. | mapping |  |
+| [other.](#poolsother) |  | mapping |  |
 
 Values of 'mode':
 
@@ -90,7 +93,9 @@ Values of 'mode':
 
 ## pools.spare
 
-Stands in.
+Stands in for '${pool}'.
+
+See 'max_fails'.
 
 | key | meaning | value | default |
 |---|---|---|---|

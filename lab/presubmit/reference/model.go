@@ -107,7 +107,7 @@ func (m model) readWord(v *ast.ValueSpec) {
 		return
 	}
 	if text, ok := v.Values[0].(*ast.BasicLit); ok && text.Kind == token.STRING {
-		w := word{must(strconv.Unquote(text.Value)), sentence(v.Doc.Text() + " " + v.Comment.Text())}
+		w := word{must(strconv.Unquote(text.Value)), marked(sentence(v.Doc.Text() + " " + v.Comment.Text()))}
 		m.words[of.Name] = append(m.words[of.Name], w)
 	}
 }

@@ -31,7 +31,7 @@ default means that the feature or requirement is off. This page is generated fro
 	}
 	var variables, filters strings.Builder
 	for _, v := range variable.All() {
-		fmt.Fprintf(&variables, "- `%s`: %s\n", v.Name, v.Description)
+		fmt.Fprintf(&variables, "- `%s`: %s\n", v.Name, marked(v.Description))
 	}
 	for _, f := range variable.Filters() {
 		fmt.Fprintf(&filters, "- `%s`: %s\n", f.Name, f.Description)
@@ -42,24 +42,18 @@ default means that the feature or requirement is off. This page is generated fro
 
 // contents has a line for each top-level key, with links to the sections below it.
 func (m model) contents() string {
-	var out strings.Builder
+	var lines []string
+	depth := 0 // of the section that starts the last line
 	for _, record := range m.order {
 		path, link := m.paths[record], anchor(m.heading(record))
-		switch len(path) {
-		case 0:
-			fmt.Fprintf(&out, "- [%s](#%s)", m.heading(record), link)
-		case 1:
-			fmt.Fprintf(&out, "\n- [**%s**](#%s)", path[0], link)
-		default:
-			if len(path) == 2 && path[1] == "routes" {
-				out.WriteString("\n-")
-				fmt.Fprintf(&out, " [**%s**](#%s)", m.heading(record), link)
-			} else if len(path) == 2 || len(path) == 3 && path[1] == "routes" {
-				fmt.Fprintf(&out, ", [%s](#%s)", path[len(path)-1], link)
-			}
+		switch {
+		case len(path) <= 1 || m.heading(record) == "listeners.routes": // Routes have as many sections as listeners.
+			lines, depth = append(lines, fmt.Sprintf("- **[%s](#%s)**", m.heading(record), link)), len(path)
+		case len(path) == depth+1:
+			lines[len(lines)-1] += fmt.Sprintf(", [%s](#%s)", path[depth], link)
 		}
 	}
-	return out.String() + "\n"
+	return strings.Join(lines, "\n") + "\n"
 }
 
 // anchor is the link to a heading.

@@ -64,7 +64,7 @@ func nodeOf(v any) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.SequenceNode}
 	switch v := v.(type) {
 	case *yaml.Node:
-		return v
+		return new(*v) // Dump removes the tags of the nodes that it writes.
 	case mapping:
 		n.Kind = yaml.MappingNode
 		for _, item := range v {
