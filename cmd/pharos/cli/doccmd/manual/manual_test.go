@@ -143,3 +143,12 @@ func TestEveryPageHasAGroupAndFitsInATerminal(t *testing.T) {
 		}
 	}
 }
+
+func TestAnExcerptPrefersProse(t *testing.T) {
+	index := indexOf([]Page{{Topic: "a", Text: "# Retries\n```\nretry: 1\nbudget: 2\n```\nIt tries again.\n"}})
+	for query, want := range map[string]string{"retry": "It tries again.", "budget": "budget: 2"} {
+		if got := index.Search(query); len(got) != 1 || got[0].Excerpt != want {
+			t.Errorf("%s finds %v, want the excerpt %q", query, got, want)
+		}
+	}
+}

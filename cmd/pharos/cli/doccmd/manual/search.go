@@ -107,7 +107,7 @@ func (x *Index) rank(terms []term, query string) []Result {
 		if len(terms) > 1 && strings.Contains(e.body, phrase) {
 			r.score *= 1.5
 		}
-		best, defines := bestPassage(e.passages, terms, query)
+		best, defines := e.bestPassage(terms, query)
 		if defines {
 			r.score *= 2
 		}
@@ -131,18 +131,20 @@ func weight(topic string) float64 {
 }
 
 // bestPassage returns the table row that defines the query, or else the passage with most of its terms.
-func bestPassage(passages []markdown.Passage, terms []term, query string) (text string, defines bool) {
+func (e entry) bestPassage(terms []term, query string) (text string, defines bool) {
 	most := -1.0
-	for _, p := range passages {
+	for _, p := range e.passages {
 		if strings.EqualFold(p.Term, query) {
 			return p.Text, true
 		}
 		score, words := 0.0, normal(p.Text)
 		for _, t := range terms {
-			score += min(t.count(words), 1)
+			if !p.Code || t.count(e.heading) == 0 {
+				score += min(t.count(words), 1)
+			}
 		}
-		if p.Code {
-			score *= 0.45 // A line of code says little without its neighbors.
+		if p.Code { // A line of code says little alone, so it is quoted only if nothing else shows the match.
+			score = score/4 - 0.01
 		}
 		if score > most {
 			text, most = p.Text, score
