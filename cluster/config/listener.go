@@ -327,7 +327,7 @@ type RedirectHTTPS struct {
 // Limits sets the maximum size of requests. Headers that exceed a limit get 431, and a body gets 413.
 type Limits struct {
 	HeaderFields int   `json:"header_fields" default:"100" range:"1..1000"`                  // the maximum number of headers in a request
-	HeaderLine   int   `json:"header_line" default:"8192" range:"256..65536" unit:"bytes"`   // the maximum size of one header line
+	HeaderLine   int   `json:"header_line" default:"8192" range:"256..65536" unit:"bytes"`   // the maximum size of one header line, and of the request line with its URL
 	HeaderSize   int   `json:"header_size" default:"16384" range:"256..131072" unit:"bytes"` // the maximum size of all header lines together
 	Body         int64 `json:"body" range:"0..1099511627776" unit:"bytes"`                   // the maximum request body size (upload limit), like client_max_body_size in nginx; 0 means no limit
 }

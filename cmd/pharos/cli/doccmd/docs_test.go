@@ -31,7 +31,7 @@ func TestAnswers(t *testing.T) {
 		{"promises", 0, []string{"# Compatibility"}},
 		{"node file", 0, []string{"drain_timeout"}},
 		{"cluster/config/CONFIGURATION.md", 0, []string{"| `max_requests_per_server` |"}},
-		{"slow_start", 0, []string{"pools[].slow_start\n", "full weight", "duration; 1s to 24h", "Default:  `5m`", "```yaml\nslow_start: "}},
+		{"slow_start", 0, []string{"pools[].slow_start\n", "warm-up time", "duration; 1s to 24h", "Default:  `5m`", "```yaml\nslow_start: "}},
 		{"slow start", 0, []string{"pools[].slow_start\n"}},
 		{"balance", 0, []string{"- least_conn: "}},
 		{"interval", 0, []string{"$ pharos docs neighbors.bfd.interval\n", "$ pharos docs pools.health_check.interval\n"}},
