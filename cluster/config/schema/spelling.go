@@ -19,27 +19,29 @@ func (f *Field) respell(n yamldoc.Node, t reflect.Type) (yamldoc.Node, error) {
 	as := func(kind yamldoc.Kind, text string) (yamldoc.Node, error) {
 		return yamldoc.Node{Kind: kind, At: n.At, Text: text}, nil
 	}
-	if t.Kind() == reflect.String || t.Kind() == reflect.Struct {
+	switch {
+	case t.Kind() == reflect.String || t.Kind() == reflect.Struct:
 		return n, nil
-	}
-	// Templates quote every value, so it means what it would mean without the quotes.
-	switch bare := yamldoc.Unquoted(n); {
 	case t == reflect.TypeFor[time.Duration]():
-		if strings.ContainsAny(n.Text, "dw") {
-			d, err := unit.ParseDuration(n.Text)
-			if err != nil {
-				return n, err
-			}
-			return as(yamldoc.Text, FormatDuration(d))
+		if !strings.ContainsAny(n.Text, "dw") {
+			return n, nil
 		}
-	case bare.Kind != yamldoc.Text && bare.Kind != yamldoc.Null:
-		return bare, nil
-	case f.Unit != "":
-		size, err := unit.ParseSize(n.Text, sizeUnits[f.Unit])
+		d, err := unit.ParseDuration(n.Text)
 		if err != nil {
 			return n, err
 		}
-		return as(yamldoc.Integer, strconv.FormatInt(size, 10))
+		return as(yamldoc.Text, FormatDuration(d))
 	}
-	return n, nil
+	// Templates quote every value, so it means what it would mean without the quotes.
+	if bare := yamldoc.Unquoted(n); bare.Kind != yamldoc.Text && bare.Kind != yamldoc.Null {
+		return bare, nil
+	}
+	if f.Unit == "" {
+		return n, nil
+	}
+	size, err := unit.ParseSize(n.Text, sizeUnits[f.Unit])
+	if err != nil {
+		return n, err
+	}
+	return as(yamldoc.Integer, strconv.FormatInt(size, 10))
 }
