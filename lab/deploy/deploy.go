@@ -30,6 +30,7 @@ type Lab interface {
 	Name() string
 	VIPs() []netip.Addr
 	ClusterConfig() ([]byte, error)
+	Formation() topo.Formation
 	NodesOf(role topo.Role) []netns.Node
 	Cable(node string) (own, other topo.Endpoint, err error)
 	HardwareAddress(ctx context.Context, node string) (string, error)
@@ -49,9 +50,9 @@ type Lab interface {
 	LogFile(node, process string) string
 }
 
-// Cluster creates the cluster of a running lab: the first node by init, the others by join,
-// and the configuration by apply. It returns when the router has every node as a next hop of
-// every VIP. It calls progress after each step. progress may be nil.
+// Cluster creates the cluster of a running lab, as far as the nodes do not form it themselves:
+// the first node by init, the others by join, and the configuration by apply. It returns when
+// the router has every node as a next hop of every VIP. It calls progress after each step. progress may be nil.
 func Cluster(ctx context.Context, lab Lab, progress func(step string)) error {
 	if progress == nil {
 		progress = func(string) {}
@@ -60,7 +61,15 @@ func Cluster(ctx context.Context, lab Lab, progress func(step string)) error {
 	if len(d.nodes) == 0 {
 		return fmt.Errorf("deploy a cluster in lab %s: its topology has no nodes", lab.Name())
 	}
-	for _, step := range []func(context.Context) error{d.init, d.join, d.apply, d.converge} {
+	steps := []func(context.Context) error{d.init, d.join}
+	formation := lab.Formation()
+	if formation.Cluster {
+		steps = []func(context.Context) error{d.formed}
+	}
+	if !formation.Config {
+		steps = append(steps, d.apply)
+	}
+	for _, step := range append(steps, d.converge) {
 		if err := step(ctx); err != nil {
 			return fmt.Errorf("deploy a cluster in lab %s: %w", lab.Name(), err)
 		}
@@ -73,6 +82,15 @@ type deployment struct {
 	nodes    []netns.Node // the commands run on the first one
 	progress func(string)
 	join1    JoinCommand // join command from the output of init, for the second node
+}
+
+// formed waits until the nodes have formed their cluster.
+func (d *deployment) formed(ctx context.Context) error {
+	if err := d.awaitMembers(ctx, len(d.nodes)); err != nil {
+		return err
+	}
+	d.progress("the nodes have formed their cluster")
+	return nil
 }
 
 // identity returns the flags that describe a node, which are the same for init and join.

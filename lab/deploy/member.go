@@ -13,7 +13,7 @@ import (
 )
 
 // ErrOutOfReach means that the lab cannot remove a node's data.
-var ErrOutOfReach = errors.New("the topology binds its own folder to /var/lib/pharos, which the lab must not empty")
+var ErrOutOfReach = errors.New("the lab cannot delete the node's data, which is in its container or in a directory of the topology: use a lab that `pharos lab up` created, without a bind to /var/lib/pharos")
 
 // Remove removes a node from the lab's cluster for good, and deletes its data. The node's
 // process must have ended.

@@ -2,9 +2,11 @@ package docker
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -41,12 +43,31 @@ func (l *Lab) createArgs(n topo.Node) []string {
 		args = append(args, "--cap-add", c)
 	}
 	for _, b := range n.Binds {
-		if !filepath.IsAbs(b.Source) {
-			b.Source = filepath.Join(l.files(), b.Source)
-		}
+		b.Source = l.source(b.Source)
 		args = append(args, "--volume", b.String())
 	}
-	return append(append(args, n.Image), n.Cmd...)
+	if len(n.Entrypoint) == 0 {
+		return slices.Concat(args, []string{n.Image}, n.Cmd)
+	}
+	return slices.Concat(args, []string{"--entrypoint", n.Entrypoint[0], n.Image}, n.Entrypoint[1:], n.Cmd)
+}
+
+// source returns the path on this machine for the source of a bind.
+func (l *Lab) source(path string) string {
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(l.files(), strings.Replace(path, topo.LabDir, "clab-"+l.Name(), 1))
+}
+
+// writeSecret creates the file in which containerlab would put the key of the lab's CA. The
+// topologies only use it as a secret, so any random text will do.
+func (l *Lab) writeSecret() error {
+	file := l.source(topo.SecretFile)
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(file, []byte(rand.Text()+"\n"), 0o600)
 }
 
 // machines returns the topology's nodes that are containers.
@@ -104,6 +125,9 @@ func (l *Lab) Start(ctx context.Context, machine string) error {
 		return fmt.Errorf("lab %s: %s: %w", l.Name(), machine, netns.ErrRunning)
 	} else if !errors.Is(err, netns.ErrStopped) {
 		return err
+	}
+	if _, err := os.Stat(filepath.Join(netnsRoot, l.namespace(machine))); err != nil && l.deployedFrom != "" {
+		return fmt.Errorf("lab %s: %s lost its links when its container stopped: run `containerlab deploy -t %s --reconfigure`", l.Name(), machine, l.deployedFrom)
 	}
 	if _, err := output(l.docker(ctx, "start", l.container(machine))); err != nil {
 		return fmt.Errorf("start the container of %s: %w", machine, err)

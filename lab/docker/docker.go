@@ -5,6 +5,8 @@
 // network namespace of each container has the name pharos-LAB-MACHINE for ip-netns(8), as in
 // package netns.
 //
+// Find opens a lab that a user has deployed with containerlab directly.
+//
 // It needs root and the images that the topology names (`make images`).
 package docker
 
@@ -53,6 +55,10 @@ type Lab struct {
 	netns.Plan
 	state    state
 	topology *topo.Topology
+	// deployedFrom is the topology file of a lab that Find has found. Such a lab has no
+	// state.json.
+	deployedFrom string
+	held         bool // hold has named the namespaces of that lab
 }
 
 func labDir(name string) string { return filepath.Join(stateRoot, name) }
@@ -114,6 +120,9 @@ func (l *Lab) namespace(machine string) string { return "pharos-" + l.Name() + "
 
 // NetnsPath returns the file of a machine's network namespace, for setns(2).
 func (l *Lab) NetnsPath(machine string) string {
+	if l.deployedFrom != "" && !l.held {
+		return filepath.Join(netnsRoot, l.container(machine))
+	}
 	return filepath.Join(netnsRoot, l.namespace(machine))
 }
 

@@ -48,8 +48,12 @@ func TestContainersAreAsTheTopologySays(t *testing.T) {
 		t.Errorf("made by\n%s", got)
 	}
 	node, _ := l.topology.Node("n1")
-	if args := l.createArgs(node); !slices.Equal(args[len(args)-3:], []string{"pharos:lab", "serve", "--wait"}) {
+	if args := l.createArgs(node); !slices.Equal(args[len(args)-6:], []string{"--entrypoint", "/bin/sh", "pharos:lab", "/lab/node-start", "serve", "--wait"}) {
 		t.Errorf("n1 is made by %v", args)
+	}
+	got = strings.Join(l.createArgs(node), " ")
+	if want := " --volume /run/pharos-lab-containers/x/topology/clab-x/.tls/ca:/lab/ca:ro "; !strings.Contains(got, want) {
+		t.Errorf("no %q in\n%s", want, got)
 	}
 	l = labOf(t, "l2", Docker)
 	if machines := l.machines(); len(machines) != 7 || slices.ContainsFunc(machines, func(n topo.Node) bool { return n.Name == "sw1" }) {

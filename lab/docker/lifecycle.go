@@ -30,8 +30,8 @@ type MissingError struct{ What, Advice string }
 // Error implements error.
 func (e *MissingError) Error() string { return e.What + ": " + e.Advice }
 
-// Up creates a lab: containers, links and addresses. The nodes then wait for "pharos init" or
-// "pharos join". It returns netns.ErrIsUp if there is a lab with this name, and a
+// Up creates a lab: containers, links and addresses. The nodes then form their cluster if the
+// topology says so, or else wait for "pharos init" or "pharos join". It returns netns.ErrIsUp if there is a lab with this name, and a
 // *MissingError if something is not installed. If an error occurs or ctx ends, it removes
 // everything again.
 func Up(ctx context.Context, c Config) (*Lab, error) {
@@ -81,7 +81,11 @@ func (l *Lab) checkTools(ctx context.Context) error {
 		}
 		seen[n.Image] = true
 		if _, err := output(l.docker(ctx, "image", "inspect", n.Image)); err != nil {
-			return &MissingError{fmt.Sprintf("the image %s cannot be used (%s)", n.Image, strings.TrimSpace(err.Error())), "make images"}
+			advice := "docker pull " + n.Image
+			if strings.HasSuffix(n.Image, ":lab") {
+				advice = "run `make images` in the source tree, or use a topology from `pharos lab export`"
+			}
+			return &MissingError{fmt.Sprintf("the image %s cannot be used (%s)", n.Image, strings.TrimSpace(err.Error())), advice}
 		}
 	}
 	return nil
@@ -127,6 +131,9 @@ func (l *Lab) make(ctx context.Context, c Config) error {
 
 // build creates the lab with only Docker, in the same way as containerlab.
 func (l *Lab) build(ctx context.Context, c Config) error {
+	if err := l.writeSecret(); err != nil {
+		return fmt.Errorf("generate the secret of lab %s: %w", l.Name(), err)
+	}
 	start := []string{"start"}
 	for _, n := range l.machines() {
 		if _, err := output(l.docker(ctx, l.createArgs(n)...)); err != nil {
@@ -172,15 +179,22 @@ func execScript(lines [][]string) string {
 }
 
 // Down removes a complete or incomplete lab: its containers, the names of their network
-// namespaces, and its files. It returns netns.ErrNotUp if there is none.
+// namespaces, and its files. It returns netns.ErrNotUp if there is none. It refuses
+// a lab that a user has deployed with containerlab.
 func Down(ctx context.Context, name string) error {
 	l, err := read(name)
 	if errors.Is(err, netns.ErrNotUp) {
+		if file, err := deployedFile(ctx, name); err != nil {
+			return err
+		} else if file != "" {
+			return fmt.Errorf("lab %s was deployed by containerlab: remove it with `containerlab destroy -t %s`", name, file)
+		}
 		if _, e := os.Stat(labDir(name)); errors.Is(e, fs.ErrNotExist) {
 			return err
 		}
-		// The lab has crashed before it wrote its state, so it has created nothing else.
-		return os.RemoveAll(labDir(name))
+		// The lab has crashed before it wrote its state, so it has created nothing else. Or
+		// containerlab has deployed it.
+		return release(ctx, name)
 	}
 	if err != nil {
 		return err
@@ -202,11 +216,8 @@ func Down(ctx context.Context, name string) error {
 		}
 	}
 	for _, n := range l.topology.Nodes {
-		if _, err := os.Stat(l.NetnsPath(n.Name)); errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if _, err := output(exec.CommandContext(ctx, "ip", "netns", "delete", l.namespace(n.Name))); err != nil {
-			return fmt.Errorf("remove the name of the network namespace of %s: %w", n.Name, err)
+		if err := deleteNamespace(ctx, l.namespace(n.Name)); err != nil {
+			return err
 		}
 	}
 	for _, dir := range l.hostDirs() {
@@ -214,9 +225,5 @@ func Down(ctx context.Context, name string) error {
 			return fmt.Errorf("remove lab %s: %w", name, err)
 		}
 	}
-	if err := os.RemoveAll(labDir(name)); err != nil {
-		return fmt.Errorf("remove the files of lab %s: %w", name, err)
-	}
-	_ = os.Remove(stateRoot) // this only removes an empty folder
-	return nil
+	return release(ctx, name)
 }

@@ -2,8 +2,12 @@ package docker
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -62,4 +66,15 @@ func ipBatch(ctx context.Context, script string, args ...string) error {
 	cmd.Stdin = strings.NewReader(script)
 	_, err := output(cmd)
 	return err
+}
+
+// deleteNamespace removes the name of a network namespace, if it exists.
+func deleteNamespace(ctx context.Context, name string) error {
+	if _, err := os.Stat(filepath.Join(netnsRoot, name)); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if _, err := output(exec.CommandContext(ctx, "ip", "netns", "delete", name)); err != nil {
+		return fmt.Errorf("remove the name of network namespace %s: %w", name, err)
+	}
+	return nil
 }

@@ -19,7 +19,14 @@ type Outside struct {
 
 // FromOutside returns the lab with commands that use this machine's files, such as its own
 // pharos.
-func (l *Lab) FromOutside(binary string) *Outside { return &Outside{l, binary} }
+func (l *Lab) FromOutside(ctx context.Context, binary string) (*Outside, error) {
+	if l.deployedFrom != "" {
+		if err := l.hold(ctx); err != nil {
+			return nil, fmt.Errorf("prepare lab %s for drills: %w", l.Name(), err)
+		}
+	}
+	return &Outside{l, binary}, nil
+}
 
 // Binary returns the path of pharos for Command.
 func (o *Outside) Binary() string { return o.binary }

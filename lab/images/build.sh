@@ -39,7 +39,7 @@ import() {
 
 case "${1:-}" in
 node)
-	add sh cat ls sleep ip ss nft
+	add sh cat ls sleep sha256sum ip ss nft
 	cp "$2" "$root/usr/local/bin/pharos"
 	import pharos:lab /usr/local/bin/pharos
 	;;
@@ -53,7 +53,7 @@ router)
 		exit
 	fi
 	[ -x /usr/lib/frr/zebra ] || { echo "FRR is not installed here: apt-get install frr, or specify an FRR image" >&2; exit 1; }
-	add sh cat ls sleep env nice mkdir chown chmod renice ip ss vtysh
+	add sh cat ls sleep sha256sum env nice mkdir chown chmod renice ip ss vtysh
 	# vtysh asks PAM who may use it: in this container, whoever can start it.
 	permit=$(find /lib /usr/lib -name pam_permit.so | head -n 1)
 	add "$permit"

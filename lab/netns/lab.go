@@ -57,7 +57,7 @@ func load(s *state) (*Lab, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open lab %s: %w", s.Name, err)
 	}
-	plan, err := NewPlan(s.Name, bundle)
+	plan, err := NewPlan(s.Name, bundle.WithoutContainers())
 	if err != nil {
 		return nil, err
 	}

@@ -49,6 +49,9 @@ func (p *Plan) ClusterConfig() ([]byte, error) {
 	return data, nil
 }
 
+// Formation returns what the nodes do without help when they start.
+func (p *Plan) Formation() topo.Formation { return p.topology.Formation() }
+
 // VIPs returns the addresses of the VIPs in that configuration.
 func (p *Plan) VIPs() []netip.Addr { return slices.Clone(p.vips) }
 

@@ -50,7 +50,7 @@ func Up(ctx context.Context, c Config) (*Lab, error) {
 	if c.Progress == nil {
 		c.Progress = func(string) {}
 	}
-	ofRouters, err := requirementsOf(c.Bundle.Topology, c.RouterFrom)
+	ofRouters, err := requirementsOf(c.Bundle.WithoutContainers().Topology, c.RouterFrom)
 	if err != nil {
 		return nil, err
 	}
@@ -107,6 +107,7 @@ func removeCrashed(ctx context.Context, name string) error {
 
 // prepare creates the lab's folder, and writes down everything that build will create.
 func prepare(c Config) (*Lab, error) {
+	c.Bundle = c.Bundle.WithoutContainers()
 	dir := labDir(c.Name)
 	s := &state{
 		Name: c.Name, Phase: phaseMaking, Created: time.Now().UTC(), Topology: c.Bundle.File, Binary: c.Binary,

@@ -1,28 +1,49 @@
-# The lab: three nodes that share one VIP, behind one router that spreads flows by ECMP.
+# Three nodes share a VIP behind a router that spreads flows by ECMP.
 #
 #   client --- tor1 --- n1, n2, n3   (BGP: router AS 65000, nodes AS 65010)
 #                  \--- b1, b2, b3   (backends)
 #
-# This file is containerlab's own format, and the one description of the lab: `pharos lab up` brings it up with plain
-# network namespaces, without a container engine.
+# Start it with `containerlab deploy -t anycast.clab.yml`, or without containers with `pharos lab up --topology FILE`.
+# See `pharos docs labs`.
 name: anycast
 
 topology:
   defaults:
     image-pull-policy: Never
     privileged: false
-    cap-add: [NET_ADMIN, NET_RAW, SYS_NICE] # SYS_NICE: BFD is on time, whatever else runs
+    cap-add: [NET_ADMIN, NET_RAW, SYS_NICE] # SYS_NICE keeps BFD on time on a busy host
   kinds:
     linux:
       image: pharos:lab
       network-mode: none
-      restart-policy: "no" # a machine that is dead stays so
+      restart-policy: "no" # a killed machine stays down
+  groups:
+    nodes:
+      kind: linux
+      labels: {pharos.role: node}
+      cmd: serve --wait
+      # The nodes form their cluster from these variables, as with `pharos init --peers`.
+      env:
+        PHAROS_PEERS: 10.0.1.2,10.0.2.2,10.0.3.2
+        PHAROS_SECRET_FILE: /lab/ca/ca.key
+        PHAROS_CONFIG_FILE: /lab/cluster.yaml
+      binds:
+        - __clabDir__/.tls/ca:/lab/ca:ro # containerlab generates this CA for each lab, and its key serves as the secret
+        - anycast/cluster.yaml:/lab/cluster.yaml:ro
+      cap-add: [SYS_ADMIN] # to load the eBPF programs for steering; Docker 20.10 does not support CAP_BPF
+      sysctls:
+        net.ipv4.ip_local_port_range: 10000 65535
+        # The kernel must not answer ARP for VIPs. A node sets these itself, except in a container, where it cannot.
+        net.ipv4.conf.all.arp_ignore: 1
+        net.ipv4.conf.all.arp_announce: 2
+        net.ipv4.conf.lo.arp_ignore: 1
+        net.ipv4.conf.lo.arp_announce: 2
   nodes:
     tor1:
       kind: linux
       image: frr:lab
       labels: {pharos.role: router}
-      cap-add: [SYS_ADMIN] # FRR's daemons ask for it
+      cap-add: [SYS_ADMIN] # FRR's daemons require it
       binds:
         - anycast/zebra.conf:/etc/frr/zebra.conf
         - anycast/bgpd.conf:/etc/frr/bgpd.conf
@@ -52,17 +73,7 @@ topology:
         - ip addr add 2001:db8:31::1/64 dev eth7 nodad
 
     n1:
-      kind: linux
-      labels: {pharos.role: node}
-      cmd: serve --wait
-      cap-add: [SYS_ADMIN] # to load programs into the kernel: steering. Docker 20.10 has no word for CAP_BPF
-      sysctls:
-        net.ipv4.ip_local_port_range: 10000 65535
-        # A node sees to these by itself, but for a container's, which it cannot write: its kernel does not answer for VIPs.
-        net.ipv4.conf.all.arp_ignore: 1
-        net.ipv4.conf.all.arp_announce: 2
-        net.ipv4.conf.lo.arp_ignore: 1
-        net.ipv4.conf.lo.arp_announce: 2
+      group: nodes
       exec:
         - ip addr add 10.0.1.2/24 dev eth1
         - ip addr add 2001:db8:1::2/64 dev eth1 nodad
@@ -70,16 +81,7 @@ topology:
         - ip route add default via 2001:db8:1::1
 
     n2:
-      kind: linux
-      labels: {pharos.role: node}
-      cmd: serve --wait
-      cap-add: [SYS_ADMIN]
-      sysctls:
-        net.ipv4.ip_local_port_range: 10000 65535
-        net.ipv4.conf.all.arp_ignore: 1
-        net.ipv4.conf.all.arp_announce: 2
-        net.ipv4.conf.lo.arp_ignore: 1
-        net.ipv4.conf.lo.arp_announce: 2
+      group: nodes
       exec:
         - ip addr add 10.0.2.2/24 dev eth1
         - ip addr add 2001:db8:2::2/64 dev eth1 nodad
@@ -87,16 +89,7 @@ topology:
         - ip route add default via 2001:db8:2::1
 
     n3:
-      kind: linux
-      labels: {pharos.role: node}
-      cmd: serve --wait
-      cap-add: [SYS_ADMIN]
-      sysctls:
-        net.ipv4.ip_local_port_range: 10000 65535
-        net.ipv4.conf.all.arp_ignore: 1
-        net.ipv4.conf.all.arp_announce: 2
-        net.ipv4.conf.lo.arp_ignore: 1
-        net.ipv4.conf.lo.arp_announce: 2
+      group: nodes
       exec:
         - ip addr add 10.0.3.2/24 dev eth1
         - ip addr add 2001:db8:3::2/64 dev eth1 nodad

@@ -52,6 +52,8 @@ type Bundle struct {
 	files fs.FS
 	text  string // text of the topology file, with its variables not replaced
 	label string // name of the file in errors
+
+	clusterFile string
 }
 
 // Open reads the topology at a path, or one of Names. An empty path means DefaultName. To
@@ -94,12 +96,13 @@ func read(files fs.FS, name, label, text string, variables Variables, value look
 	if err != nil {
 		return nil, err
 	}
-	return &Bundle{Topology: t, File: name, Variables: variables, files: files, text: text, label: label}, nil
+	return &Bundle{Topology: t, File: name, Variables: variables, files: files, text: text, label: label, clusterFile: t.clusterFile()}, nil
 }
 
 // ClusterFile returns the path of the topology's cluster configuration, relative to the
-// topology file: NAME/cluster.yaml.
-func (b *Bundle) ClusterFile() string { return path.Join(b.Topology.Name, "cluster.yaml") }
+// topology file. That is the file that the nodes bind to /lab/cluster.yaml, or else
+// NAME/cluster.yaml.
+func (b *Bundle) ClusterFile() string { return b.clusterFile }
 
 // ClusterConfig returns the cluster configuration, with the values of the topology's
 // variables.
@@ -152,7 +155,7 @@ func (b *Bundle) CopyTo(dir string) error {
 	}
 	for _, node := range b.Topology.Nodes {
 		for _, bind := range node.Binds {
-			if path.IsAbs(bind.Source) {
+			if path.IsAbs(bind.Source) || strings.HasPrefix(bind.Source, LabDir) {
 				continue
 			}
 			if !fs.ValidPath(bind.Source) {

@@ -1,22 +1,22 @@
-# The lab of two routers: every machine has a link to each, so that either may die.
+# Three nodes behind two routers. Every machine has a link to each router, so either may fail.
 #
 #   client --- tor1, tor2 --- n1, n2, n3   (BGP over IPv4 and over IPv6, with BFD and TCP-MD5: routers AS 65001 and 65002, nodes AS 65010)
 #                        \--- b1, b2, b3   (backends)
 #
-# A machine's own address is on its loopback (10.0.0.11 is n1's), and both routers know the way to it. Links with tor1 are
-# 10.1.x.0/24 and 2001:db8:1:x::/64, links with tor2 10.2.x.0/24 and 2001:db8:2:x::/64; the routers' own link is 10.3.0.0/24.
+# A machine's own address is on its loopback (n1 has 10.0.0.11), and both routers have a route to it. Links to tor1 are
+# 10.1.x.0/24 and 2001:db8:1:x::/64, links to tor2 10.2.x.0/24 and 2001:db8:2:x::/64. The link between the routers is 10.3.0.0/24.
 #
-# This file is containerlab's own format, and the one description of the lab: `pharos lab up --topology dual-router` brings it
-# up. The BGP sessions' password is made anew for each lab and is in no file here; with containerlab alone, make it first:
+# The BGP password is PHAROS_LAB_PASSWORD from the environment. If that is not set, each lab generates its own.
 #
-#   export PHAROS_LAB_PASSWORD=`openssl rand -hex 16`
+# Start it with `containerlab deploy -t dual-router.clab.yml`, or without containers with `pharos lab up --topology FILE`.
+# See `pharos docs labs`.
 name: dual-router
 
 topology:
   defaults:
     image-pull-policy: Never
     privileged: false
-    cap-add: [NET_ADMIN, NET_RAW, SYS_NICE] # SYS_NICE: BFD is on time, whatever else runs
+    cap-add: [NET_ADMIN, NET_RAW, SYS_NICE] # SYS_NICE keeps BFD on time on a busy host
     sysctls:
       # Of the routes by two routers, those whose link is down are not taken.
       net.ipv4.conf.all.ignore_routes_with_linkdown: 1
@@ -28,15 +28,40 @@ topology:
     linux:
       image: pharos:lab
       network-mode: none
-      restart-policy: "no" # a machine that is dead stays so
+      restart-policy: "no" # a killed machine stays down
+  groups:
+    nodes:
+      kind: linux
+      labels: {pharos.role: node}
+      entrypoint: /bin/sh /lab/node-start
+      cmd: serve --wait
+      # The nodes form their cluster from these variables, as with `pharos init --peers`.
+      env:
+        PHAROS_PEERS: 10.0.0.11,10.0.0.12,10.0.0.13
+        PHAROS_SECRET_FILE: /lab/ca/ca.key
+        PHAROS_CONFIG_FILE: /tmp/cluster.yaml # node-start writes it
+        PHAROS_LAB_PASSWORD: "${PHAROS_LAB_PASSWORD}"
+      binds:
+        - __clabDir__/.tls/ca:/lab/ca:ro # containerlab generates this CA for each lab, and its key serves as the secret
+        - dual-router/cluster.yaml:/lab/cluster.yaml:ro
+        - dual-router/node-start:/lab/node-start:ro
+      cap-add: [SYS_ADMIN] # to load the eBPF programs for steering; Docker 20.10 does not support CAP_BPF
+      sysctls:
+        net.ipv4.ip_local_port_range: 10000 65535
+        # The kernel must not answer ARP for VIPs. A node sets these itself, except in a container, where it cannot.
+        net.ipv4.conf.all.arp_ignore: 1
+        net.ipv4.conf.all.arp_announce: 2
+        net.ipv4.conf.lo.arp_ignore: 1
+        net.ipv4.conf.lo.arp_announce: 2
   nodes:
     tor1:
       kind: linux
       image: frr:lab
       labels: {pharos.role: router}
-      cap-add: [SYS_ADMIN] # FRR's daemons ask for it
+      cap-add: [SYS_ADMIN] # FRR's daemons require it
       env: {PHAROS_LAB_PASSWORD: "${PHAROS_LAB_PASSWORD}"}
       binds:
+        - __clabDir__/.tls/ca:/lab/ca:ro
         - dual-router/zebra.conf:/etc/frr/zebra.conf
         - dual-router/tor1/staticd.conf:/etc/frr/staticd.conf
         - dual-router/tor1/bgpd.conf:/etc/frr/bgpd.conf
@@ -71,9 +96,10 @@ topology:
       kind: linux
       image: frr:lab
       labels: {pharos.role: router}
-      cap-add: [SYS_ADMIN] # FRR's daemons ask for it
+      cap-add: [SYS_ADMIN] # FRR's daemons require it
       env: {PHAROS_LAB_PASSWORD: "${PHAROS_LAB_PASSWORD}"}
       binds:
+        - __clabDir__/.tls/ca:/lab/ca:ro
         - dual-router/zebra.conf:/etc/frr/zebra.conf
         - dual-router/tor2/staticd.conf:/etc/frr/staticd.conf
         - dual-router/tor2/bgpd.conf:/etc/frr/bgpd.conf
@@ -105,17 +131,8 @@ topology:
         - ip addr add 2001:db8:3::2/64 dev eth8 nodad
 
     n1:
-      kind: linux
-      labels: {pharos.role: node}
-      cmd: serve --wait
-      cap-add: [SYS_ADMIN] # to load programs into the kernel: steering. Docker 20.10 has no word for CAP_BPF
-      sysctls:
-        net.ipv4.ip_local_port_range: 10000 65535
-        # A node sees to these by itself, but for a container's, which it cannot write: its kernel does not answer for VIPs.
-        net.ipv4.conf.all.arp_ignore: 1
-        net.ipv4.conf.all.arp_announce: 2
-        net.ipv4.conf.lo.arp_ignore: 1
-        net.ipv4.conf.lo.arp_announce: 2
+      group: nodes
+      env: {PHAROS_NODE_ADDRESS: "10.0.0.11,2001:db8::11,10.1.11.2,2001:db8:1:11::2,10.2.11.2,2001:db8:2:11::2"}
       exec:
         - ip addr add 10.0.0.11/32 dev lo
         - ip addr add 2001:db8::11/128 dev lo nodad
@@ -127,16 +144,8 @@ topology:
         - ip route add default src 2001:db8::11 nexthop via 2001:db8:1:11::1 nexthop via 2001:db8:2:11::1
 
     n2:
-      kind: linux
-      labels: {pharos.role: node}
-      cmd: serve --wait
-      cap-add: [SYS_ADMIN]
-      sysctls:
-        net.ipv4.ip_local_port_range: 10000 65535
-        net.ipv4.conf.all.arp_ignore: 1
-        net.ipv4.conf.all.arp_announce: 2
-        net.ipv4.conf.lo.arp_ignore: 1
-        net.ipv4.conf.lo.arp_announce: 2
+      group: nodes
+      env: {PHAROS_NODE_ADDRESS: "10.0.0.12,2001:db8::12,10.1.12.2,2001:db8:1:12::2,10.2.12.2,2001:db8:2:12::2"}
       exec:
         - ip addr add 10.0.0.12/32 dev lo
         - ip addr add 2001:db8::12/128 dev lo nodad
@@ -148,16 +157,8 @@ topology:
         - ip route add default src 2001:db8::12 nexthop via 2001:db8:1:12::1 nexthop via 2001:db8:2:12::1
 
     n3:
-      kind: linux
-      labels: {pharos.role: node}
-      cmd: serve --wait
-      cap-add: [SYS_ADMIN]
-      sysctls:
-        net.ipv4.ip_local_port_range: 10000 65535
-        net.ipv4.conf.all.arp_ignore: 1
-        net.ipv4.conf.all.arp_announce: 2
-        net.ipv4.conf.lo.arp_ignore: 1
-        net.ipv4.conf.lo.arp_announce: 2
+      group: nodes
+      env: {PHAROS_NODE_ADDRESS: "10.0.0.13,2001:db8::13,10.1.13.2,2001:db8:1:13::2,10.2.13.2,2001:db8:2:13::2"}
       exec:
         - ip addr add 10.0.0.13/32 dev lo
         - ip addr add 2001:db8::13/128 dev lo nodad

@@ -1,72 +1,68 @@
-# The lab of ARP and NDP mode: three nodes that share VIPs on one switch, without a router.
+# Three nodes share VIPs in ARP mode on one switch, without a router.
 #
 #   n1, n2, n3 ---\
 #   b1, b2, b3 --- sw1   one segment: 10.0.50.0/24, 2001:db8:50::/64
 #   client     ---/
 #
-# This file is containerlab's own format, and the one description of the lab: `pharos lab up --topology l2` brings it up
-# with plain network namespaces, without a container engine. containerlab joins links to a bridge, and leaves its making to
-# you: `ip link add sw1 type bridge && ip link set sw1 up` first. The switch's ports are interfaces of the host there, so
-# their names begin with the switch's.
+# containerlab creates the bridge sw1 on the host. Its ports are interfaces of the host, so their names start with sw1.
+#
+# Start it with `containerlab deploy -t l2.clab.yml`, or without containers with `pharos lab up --topology FILE`.
+# See `pharos docs labs`.
 name: l2
 
 topology:
   defaults:
     image-pull-policy: Never
     privileged: false
-    cap-add: [NET_ADMIN, NET_RAW, SYS_NICE] # SYS_NICE: BFD is on time, whatever else runs
+    cap-add: [NET_ADMIN, NET_RAW, SYS_NICE] # SYS_NICE keeps BFD on time on a busy host
   kinds:
     linux:
       image: pharos:lab
       network-mode: none
-      restart-policy: "no" # a machine that is dead stays so
+      restart-policy: "no" # a killed machine stays down
+  groups:
+    nodes:
+      kind: linux
+      labels: {pharos.role: node}
+      cmd: serve --wait
+      # The nodes form their cluster from these variables, as with `pharos init --peers`.
+      env:
+        PHAROS_PEERS: 10.0.50.11,10.0.50.12,10.0.50.13
+        PHAROS_SECRET_FILE: /lab/ca/ca.key
+        PHAROS_CONFIG_FILE: /lab/cluster.yaml
+      binds:
+        - __clabDir__/.tls/ca:/lab/ca:ro # containerlab generates this CA for each lab, and its key serves as the secret
+        - l2/cluster.yaml:/lab/cluster.yaml:ro
+      cap-add: [SYS_ADMIN] # to load the eBPF programs for steering; Docker 20.10 does not support CAP_BPF
+      sysctls:
+        net.ipv4.ip_local_port_range: 10000 65535
+        # The kernel must not answer ARP for VIPs. A node sets these itself, except in a container, where it cannot.
+        net.ipv4.conf.all.arp_ignore: 1
+        net.ipv4.conf.all.arp_announce: 2
+        net.ipv4.conf.lo.arp_ignore: 1
+        net.ipv4.conf.lo.arp_announce: 2
   nodes:
     sw1:
       kind: bridge
       labels: {pharos.role: switch}
 
     n1:
-      kind: linux
-      labels: {pharos.role: node}
-      cmd: serve --wait
-      cap-add: [SYS_ADMIN] # to load programs into the kernel: steering. Docker 20.10 has no word for CAP_BPF
-      sysctls:
-        net.ipv4.ip_local_port_range: 10000 65535
-        # A node sees to these by itself, but for a container's, which it cannot write: its kernel does not answer for VIPs.
-        net.ipv4.conf.all.arp_ignore: 1
-        net.ipv4.conf.all.arp_announce: 2
-        net.ipv4.conf.lo.arp_ignore: 1
-        net.ipv4.conf.lo.arp_announce: 2
+      group: nodes
+      env: {PHAROS_NODE_ADDRESS: "10.0.50.11,2001:db8:50::11"}
       exec:
         - ip addr add 10.0.50.11/24 dev eth1
         - ip addr add 2001:db8:50::11/64 dev eth1 nodad
 
     n2:
-      kind: linux
-      labels: {pharos.role: node}
-      cmd: serve --wait
-      cap-add: [SYS_ADMIN]
-      sysctls:
-        net.ipv4.ip_local_port_range: 10000 65535
-        net.ipv4.conf.all.arp_ignore: 1
-        net.ipv4.conf.all.arp_announce: 2
-        net.ipv4.conf.lo.arp_ignore: 1
-        net.ipv4.conf.lo.arp_announce: 2
+      group: nodes
+      env: {PHAROS_NODE_ADDRESS: "10.0.50.12,2001:db8:50::12"}
       exec:
         - ip addr add 10.0.50.12/24 dev eth1
         - ip addr add 2001:db8:50::12/64 dev eth1 nodad
 
     n3:
-      kind: linux
-      labels: {pharos.role: node}
-      cmd: serve --wait
-      cap-add: [SYS_ADMIN]
-      sysctls:
-        net.ipv4.ip_local_port_range: 10000 65535
-        net.ipv4.conf.all.arp_ignore: 1
-        net.ipv4.conf.all.arp_announce: 2
-        net.ipv4.conf.lo.arp_ignore: 1
-        net.ipv4.conf.lo.arp_announce: 2
+      group: nodes
+      env: {PHAROS_NODE_ADDRESS: "10.0.50.13,2001:db8:50::13"}
       exec:
         - ip addr add 10.0.50.13/24 dev eth1
         - ip addr add 2001:db8:50::13/64 dev eth1 nodad

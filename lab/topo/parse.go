@@ -47,21 +47,24 @@ type document struct {
 	Topology struct {
 		Defaults definition            `yaml:"defaults"`
 		Kinds    map[string]definition `yaml:"kinds"`
+		Groups   map[string]definition `yaml:"groups"`
 		Nodes    map[string]definition `yaml:"nodes"`
 		Links    []linkDefinition      `yaml:"links"`
 	} `yaml:"topology"`
 }
 
 type definition struct {
-	Kind    string            `yaml:"kind"`
-	Image   string            `yaml:"image"`
-	Cmd     string            `yaml:"cmd"`
-	Binds   []string          `yaml:"binds"`
-	Sysctls map[string]string `yaml:"sysctls"`
-	Exec    []string          `yaml:"exec"`
-	Env     map[string]string `yaml:"env"`
-	Labels  map[string]string `yaml:"labels"`
-	CapAdd  []string          `yaml:"cap-add"`
+	Kind       string            `yaml:"kind"`
+	Image      string            `yaml:"image"`
+	Group      string            `yaml:"group"`
+	Entrypoint string            `yaml:"entrypoint"`
+	Cmd        string            `yaml:"cmd"`
+	Binds      []string          `yaml:"binds"`
+	Sysctls    map[string]string `yaml:"sysctls"`
+	Exec       []string          `yaml:"exec"`
+	Env        map[string]string `yaml:"env"`
+	Labels     map[string]string `yaml:"labels"`
+	CapAdd     []string          `yaml:"cap-add"`
 	// Privileged is true by default in containerlab, so a topology must set it to false.
 	Privileged bool `yaml:"privileged"`
 	// These are only for container engines:
@@ -176,10 +179,10 @@ func (p *parsing) topology(doc *document) *Topology {
 	return t
 }
 
-// merge combines a node's own settings with those of its kind and the defaults. Single values
-// replace earlier ones, and maps and lists are extended.
+// merge combines a node's own settings with those of its group, its kind and the defaults.
+// Single values replace earlier ones, and maps and lists are extended.
 func merge(doc *document, own definition) definition {
-	layers := []definition{doc.Topology.Defaults, {}, own}
+	layers := []definition{doc.Topology.Defaults, {}, doc.Topology.Groups[own.Group], own}
 	for _, layer := range layers {
 		if layer.Kind != "" {
 			layers[1] = doc.Topology.Kinds[layer.Kind]
@@ -189,6 +192,7 @@ func merge(doc *document, own definition) definition {
 	for _, layer := range layers {
 		merged.Kind = cmp.Or(layer.Kind, merged.Kind)
 		merged.Image = cmp.Or(layer.Image, merged.Image)
+		merged.Entrypoint = cmp.Or(layer.Entrypoint, merged.Entrypoint)
 		merged.Cmd = cmp.Or(layer.Cmd, merged.Cmd)
 		maps.Copy(merged.Sysctls, layer.Sysctls)
 		maps.Copy(merged.Env, layer.Env)
@@ -225,6 +229,9 @@ func (p *parsing) node(name string, at place, def definition) Node {
 		p.errorf(at, "privileged: machines of a lab cannot be privileged: list the capabilities in cap-add")
 	}
 	var err error
+	if n.Entrypoint, err = splitWords(def.Entrypoint); err != nil {
+		p.errorf(at, "entrypoint: %v", err)
+	}
 	if n.Cmd, err = splitWords(def.Cmd); err != nil {
 		p.errorf(at, "cmd: %v", err)
 	}
@@ -266,6 +273,7 @@ func (p *parsing) bridge(at place, role Role, def definition) {
 		given bool
 	}{
 		{"image", def.Image != ""},
+		{"entrypoint", def.Entrypoint != ""},
 		{"cmd", def.Cmd != ""},
 		{"binds", len(def.Binds) > 0},
 		{"sysctls", len(def.Sysctls) > 0},

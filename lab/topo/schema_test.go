@@ -79,6 +79,8 @@ func nodeRules() map[string]rule {
 	return map[string]rule{
 		"kind":              text(`^(linux|bridge)$`), // of many
 		"image":             text(`.`),
+		"group":             text(`.`),
+		"entrypoint":        text(`.`),
 		"cmd":               text(`.`),
 		"binds":             texts(1, true),
 		"sysctls":           scalars(true, false),
@@ -142,13 +144,16 @@ func checkFile(t *testing.T, file string) {
 	}
 	check(t, "file", document, map[string]rule{"name": text(`^[a-zA-Z0-9][a-zA-Z0-9-._]*$`), "topology": anything})
 	topology := document["topology"].(map[string]any)
-	check(t, "topology", topology, map[string]rule{"defaults": anything, "kinds": anything, "nodes": anything, "links": anything})
+	check(t, "topology", topology, map[string]rule{"defaults": anything, "kinds": anything, "groups": anything, "nodes": anything, "links": anything})
 	check(t, "defaults", topology["defaults"], nodeRules())
 	if _, said := topology["defaults"].(map[string]any)["privileged"]; !said {
 		t.Error("defaults: containers would be privileged")
 	}
 	for kind, definition := range topology["kinds"].(map[string]any) {
 		check(t, "kinds."+kind, definition, nodeRules())
+	}
+	for group, definition := range topology["groups"].(map[string]any) {
+		check(t, "groups."+group, definition, nodeRules())
 	}
 	nodes := topology["nodes"].(map[string]any)
 	for name, definition := range nodes {

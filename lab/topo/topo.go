@@ -27,7 +27,7 @@ const (
 // RoleLabel is the label for a node's Role.
 const RoleLabel = "pharos.role"
 
-// Topology is the contents of a valid topology file. The file's defaults and kinds are
+// Topology is the contents of a valid topology file. The file's defaults, kinds and groups are
 // already merged into each node.
 type Topology struct {
 	Name  string
@@ -43,22 +43,23 @@ const (
 
 // Node is one machine of the topology, or a switch.
 type Node struct {
-	Name    string
-	Kind    string
-	Image   string // empty for a bridge
-	Role    Role
-	Cmd     []string          // arguments for the image's entrypoint
-	Binds   []Bind            // files of the host that the node sees
-	Sysctls map[string]string // by dotted name
-	Exec    [][]string        // commands that run in the node, in this order, after its links were created
-	Env     map[string]string
-	Labels  map[string]string
-	CapAdd  []string // for container engines
+	Name       string
+	Kind       string
+	Image      string // empty for a bridge
+	Role       Role
+	Entrypoint []string          // replaces the image's entrypoint; only containers use it
+	Cmd        []string          // arguments for the entrypoint
+	Binds      []Bind            // files of the host that the node sees
+	Sysctls    map[string]string // by dotted name
+	Exec       [][]string        // commands that run in the node, in this order, after its links were created
+	Env        map[string]string
+	Labels     map[string]string
+	CapAdd     []string // for container engines
 }
 
 // Bind shows the file or directory Source to a node as Target.
 type Bind struct {
-	Source   string // relative to the topology file, or absolute
+	Source   string // relative to the topology file, absolute, or below LabDir
 	Target   string // absolute
 	ReadOnly bool
 }

@@ -240,6 +240,9 @@ func TestCopyToMakesABundleThatStandsAlone(t *testing.T) {
 	binds := 0
 	for _, n := range again.Topology.Nodes {
 		for _, b := range n.Binds {
+			if strings.HasPrefix(b.Source, LabDir) {
+				continue // the driver creates it
+			}
 			binds++
 			if _, err := os.Stat(filepath.Join(dir, b.Source)); err != nil {
 				t.Errorf("bind of %s: %v", n.Name, err)

@@ -1,4 +1,4 @@
-# The configuration that `pharos lab up` applies to the lab's cluster.
+# The configuration with which the lab's cluster starts.
 vips:
   - name: web
     addresses: [198.51.100.1, "2001:db8:100::1"]

@@ -1,5 +1,4 @@
-# The configuration that `pharos lab up --topology dual-router` applies to the lab's cluster. It fills the password in; to do so
-# by hand: sed "s/\${PHAROS_LAB_PASSWORD}/$PHAROS_LAB_PASSWORD/" cluster.yaml | pharos apply -f -
+# The configuration with which the lab's cluster starts. The lab fills in the password.
 vips:
   - name: web
     addresses: [198.51.100.1, "2001:db8:100::1"]

@@ -1,4 +1,4 @@
-# The configuration that `pharos lab up --topology l2` applies to the lab's cluster. Each VIP has one holder at a time;
+# The configuration with which the lab's cluster starts. Each VIP has one holder at a time;
 # several spread over the nodes.
 vips:
   - {name: web, addresses: [10.0.50.100, "2001:db8:50::100"], mode: arp}

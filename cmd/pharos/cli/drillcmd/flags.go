@@ -149,7 +149,7 @@ func (f *drillFlags) environment(ctx context.Context) (drill.Environment, error)
 			return nil, fmt.Errorf("--vip: %w", err)
 		}
 	}
-	lab, err := labcmd.OpenBreakable(f.lab)
+	lab, err := labcmd.OpenBreakable(ctx, f.lab)
 	if err != nil {
 		return nil, err
 	}

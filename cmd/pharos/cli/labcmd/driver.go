@@ -47,6 +47,10 @@ func bringLabUp(ctx context.Context, driver labDriver, c netns.Config) (anyLab, 
 	if _, err := docker.Open(c.Name); err == nil {
 		return nil, fmt.Errorf("lab %s: %w", c.Name, netns.ErrIsUp)
 	}
+	// A lab of containers may have left namespaces with the names that this one needs.
+	if err := docker.Down(ctx, c.Name); err != nil && !errors.Is(err, netns.ErrNotUp) {
+		return nil, err
+	}
 	binary, err := os.Executable()
 	if err != nil {
 		return nil, fmt.Errorf("find this program: %w", err)
@@ -55,29 +59,40 @@ func bringLabUp(ctx context.Context, driver labDriver, c netns.Config) (anyLab, 
 	return known(netns.Up(ctx, c))
 }
 
-// openLab opens a lab that is up.
-func openLab(name string) (anyLab, error) {
-	l, err := docker.Open(name)
+// openLab opens a lab that is up. It looks for one that containerlab has deployed last, since
+// only that asks the Docker engine.
+func openLab(ctx context.Context, name string) (anyLab, error) {
+	l, err := known(docker.Open(name))
 	if errors.Is(err, netns.ErrNotUp) {
-		return known(netns.Open(name))
+		l, err = known(netns.Open(name))
 	}
-	return known(l, err)
+	if errors.Is(err, netns.ErrNotUp) {
+		if found, e := docker.Find(ctx, name); !errors.Is(e, netns.ErrNotUp) {
+			return known(found, e)
+		}
+	}
+	return l, err
 }
 
 // OpenBreakable opens a lab that is up, for drills.
-func OpenBreakable(name string) (inlab.Breakable, error) {
-	l, err := docker.Open(name)
-	if errors.Is(err, netns.ErrNotUp) {
-		return netns.Open(name)
-	}
+func OpenBreakable(ctx context.Context, name string) (inlab.Breakable, error) {
+	l, err := openLab(ctx, name)
 	if err != nil {
 		return nil, err
+	}
+	containers, ok := l.(*docker.Lab)
+	if !ok {
+		return l.(*netns.Lab), nil
 	}
 	binary, err := os.Executable()
 	if err != nil {
 		return nil, fmt.Errorf("find this program: %w", err)
 	}
-	return l.FromOutside(binary), nil
+	outside, err := containers.FromOutside(ctx, binary)
+	if err != nil {
+		return nil, err
+	}
+	return outside, nil
 }
 
 // known returns a nil interface if there is an error. Otherwise the interface would hold a
@@ -91,6 +106,9 @@ func known[L anyLab](l L, err error) (anyLab, error) {
 
 // takeLabDown removes a lab, even if it was only partly created.
 func takeLabDown(ctx context.Context, name string) error {
+	if _, err := netns.Open(name); err == nil {
+		return netns.Down(ctx, name) // as in openLab, it comes before a lab that containerlab has deployed
+	}
 	err := docker.Down(ctx, name)
 	if errors.Is(err, netns.ErrNotUp) {
 		return netns.Down(ctx, name)

@@ -40,7 +40,8 @@ func newLabCommand() *cobra.Command {
 		Long: `A lab is a topology brought up with network namespaces on this machine: three nodes
 of Pharos, an FRR router that spreads flows over them by ECMP, three backends and a
 client. It needs no container engine, and no root if the kernel allows unprivileged
-user namespaces.`,
+user namespaces. The same topologies run with Docker and containerlab: see
+"pharos docs labs".`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -91,6 +92,11 @@ func newUpCommand(name *string) *cobra.Command {
 		bundle, err := topo.Open(topology)
 		if err != nil {
 			return err
+		}
+		if bare && labDriver(driver) != driverNetns {
+			if bundle, err = bundle.WithoutFormation(); err != nil {
+				return err
+			}
 		}
 		if routerFrom != "" {
 			if routerFrom, err = filepath.Abs(routerFrom); err != nil {
@@ -174,7 +180,7 @@ func newStartCommand(name *string) *cobra.Command {
 		Args:  cli.Args(1, 1, "NODE"),
 	}
 	cmd.RunE = InNamespace(false, func(cmd *cobra.Command, args []string) error {
-		l, err := openLab(*name)
+		l, err := openLab(cmd.Context(), *name)
 		if err != nil {
 			return err
 		}
@@ -193,7 +199,7 @@ func newStartCommand(name *string) *cobra.Command {
 func newMemberCommand(name *string, verb, short string, change func(ctx context.Context, lab deploy.Lab, node string) error) *cobra.Command {
 	cmd := &cobra.Command{Use: verb + " NODE", Short: short, Args: cli.Args(1, 1, "NODE"), Hidden: true}
 	cmd.RunE = InNamespace(false, func(cmd *cobra.Command, args []string) error {
-		l, err := openLab(*name)
+		l, err := openLab(cmd.Context(), *name)
 		if err != nil {
 			return err
 		}
@@ -260,7 +266,7 @@ func newShellCommand(name *string) *cobra.Command {
 // becomeLabCommand replaces this program by a command on a machine of the lab. So the command
 // uses this terminal, and gets signals and returns its exit code directly.
 func becomeLabCommand(ctx context.Context, lab, node string, argv []string) error {
-	l, err := openLab(lab)
+	l, err := openLab(ctx, lab)
 	if err != nil {
 		return err
 	}

@@ -56,7 +56,7 @@ func newStatusCommand(name *string) *cobra.Command {
 		if output != "table" && output != "json" {
 			return cli.Usage(cmd, "-o %q: must be table or json", output)
 		}
-		l, err := openLab(*name)
+		l, err := openLab(cmd.Context(), *name)
 		if err != nil {
 			return err
 		}
