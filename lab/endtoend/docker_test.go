@@ -57,6 +57,7 @@ func TestDocker(t *testing.T) {
 		{"anycast", "anycast", "0", d.anycast},
 		{"l2", "l2", "0", d.answers},
 		{"dual-router", "dual-router", "0", d.routers},
+		{"deployed", d.exported("dual-router"), "0", d.deployed},
 		{"planned", withoutBFD(t), "128", d.planned},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -67,7 +68,11 @@ func TestDocker(t *testing.T) {
 					t.Errorf("containers are left: %s", left)
 				}
 			}()
-			d.lab("up", "--driver", "docker", "--topology", tt.topology, "--disk", tt.disk)
+			said := d.lab("up", "--driver", "docker", "--topology", tt.topology, "--disk", tt.disk)
+			// containerlab only starts the containers, so that must be enough.
+			if !strings.Contains(said, "the nodes have formed their cluster") || strings.Contains(said, "configuration applied") {
+				t.Errorf("the nodes needed help:\n%s", said)
+			}
 			tt.check()
 		})
 	}
@@ -198,23 +203,29 @@ func (d *containers) anycast() {
 		}
 		return nil
 	})
-	for _, drill := range [][]string{{"drain", "--node", "n2"}, {"node-kill", "--node", "n2"}, {"silent-loss", "--node", "n2"}} {
-		// Whether containers break and repair is asked here; how fast, labs in network namespaces
-		// show. On a busy machine BFD may have a node away just when a drill begins. Such a run
-		// proves nothing, and only that is repeated.
-		(&testbed{t: d.t}).await(drill[0], func() error {
-			out, err := d.command(d.binary, append([]string{
-				"drill", "run", "--lab", d.name, "--history", "off", "--interval", "10ms",
-				"--max-gap", "5s", "--max-failed", "-1", "--max-return-failed", "-1", "--max-late", "1s",
-			}, drill...)...).CombinedOutput()
-			if exit := new(exec.ExitError); errors.As(err, &exit) && exit.ExitCode() == invalid {
-				return fmt.Errorf("%w: %s", err, out)
-			} else if err != nil {
-				d.t.Errorf("%s: %v\n%s", drill[0], err, out)
-			}
-			return nil
-		})
+	for _, drill := range []string{"drain", "node-kill", "silent-loss"} {
+		d.drill(drill, "--node", "n2")
 	}
+}
+
+// drill wants a drill to pass.
+func (d *containers) drill(drill ...string) {
+	d.t.Helper()
+	// Whether containers break and repair is asked here; how fast, labs in network namespaces
+	// show. On a busy machine BFD may have a node away just when a drill begins. Such a run
+	// proves nothing, and only that is repeated.
+	(&testbed{t: d.t}).await(drill[0], func() error {
+		out, err := d.command(d.binary, append([]string{
+			"drill", "run", "--lab", d.name, "--history", "off", "--interval", "10ms",
+			"--max-gap", "5s", "--max-failed", "-1", "--max-return-failed", "-1", "--max-late", "1s",
+		}, drill...)...).CombinedOutput()
+		if exit := new(exec.ExitError); errors.As(err, &exit) && exit.ExitCode() == invalid {
+			return fmt.Errorf("%w: %s", err, out)
+		} else if err != nil {
+			d.t.Errorf("%s: %v\n%s", drill[0], err, out)
+		}
+		return nil
+	})
 }
 
 // withoutBFD is the lab's first topology for what needs no BFD, which on a busy machine
@@ -273,10 +284,11 @@ func (d *containers) keepsData(node string) {
 		d.t.Fatal(err)
 	}
 	n, _ := bundle.Topology.Node(node)
-	if len(n.Binds) != 1 || n.Binds[0].Target != "/var/lib/pharos" {
+	data := slices.IndexFunc(n.Binds, func(b topo.Bind) bool { return b.Target == "/var/lib/pharos" })
+	if data < 0 {
 		d.t.Fatalf("the topology binds %v for %s", n.Binds, node)
 	}
-	if _, err := os.Stat(filepath.Join(n.Binds[0].Source, "pharos.yaml")); err != nil {
+	if _, err := os.Stat(filepath.Join(n.Binds[data].Source, "pharos.yaml")); err != nil {
 		d.t.Error(err)
 	}
 }

@@ -56,6 +56,7 @@ user namespaces. The same topologies run with Docker and containerlab: see
 		newUpCommand(&name),
 		newDownCommand(&name),
 		newStatusCommand(&name),
+		newExportCommand(&name),
 		newStartCommand(&name),
 		newMemberCommand(&name, "remove", "Remove a stopped node from the lab's cluster, and delete its data", deploy.Remove),
 		newMemberCommand(&name, "join", "Rejoin a removed node to the lab's cluster, and start it", deploy.Join),

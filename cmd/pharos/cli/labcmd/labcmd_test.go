@@ -56,6 +56,8 @@ func TestLabRefusals(t *testing.T) {
 		{"exec without a command", []string{"exec", "n1"}, 2, `"lab exec" takes NODE and a COMMAND`},
 		{"exec with nothing after the dashes", []string{"exec", "n1", "--"}, 2, "there is no command to run after --"},
 		{"exec in no lab", []string{"exec", "--name", "no-such-lab", "n1", "--", "true"}, 1, "is not up"},
+		{"an export without a directory", []string{"export"}, 2, `"lab export" takes a DIR`},
+		{"an export over other files", []string{"export", filepath.Dir(broken)}, 1, "is not empty: name a new directory"},
 		{"a shell nowhere", []string{"shell"}, 2, `"lab shell" takes a NODE`},
 		{"a backend without addresses", []string{"backend", "--name", "b1"}, 1, "listen address is required"},
 		{"a backend on no address", []string{"backend", "--listen", "nonsense"}, 1, "backend backend: listen for http"},
