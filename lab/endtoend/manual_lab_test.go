@@ -41,6 +41,7 @@ func TestTheManualsLabs(t *testing.T) {
 		r.does(outside, "install -D "+build(t, false)+" /run/bin/pharos")
 		r.put("bin/pharos", patientPharos)
 		r.chapter("README", "make lab", r.makesTheLab)
+		r.chapter("labs", "a lab and its export", r.exportsALab)
 		r.chapter("upgrade", "a rolling upgrade", func() {
 			r.enter(outside, "bin/pharos lab up")
 			r.enter(outside, "bin/pharos drill run", "PASSED")
@@ -93,6 +94,21 @@ func (r *reader) makesTheLab() {
 
 	r.page = "README"
 	r.enter(outside, "make lab-down")
+	r.isDown("anycast")
+}
+
+// exportsALab starts the built-in lab, and runs the other commands of the page in an edited export.
+func (r *reader) exportsALab() {
+	r.enter(outside, "pharos lab up")
+	r.enter(outside, "pharos lab down")
+	r.enter(outside, "pharos lab export", "containerlab deploy -t mylab/anycast.clab.yml")
+	r.does(outside, "sed -i s/198.51.100.1,/198.51.100.7,/ mylab/anycast/cluster.yaml")
+	r.enter(outside, "pharos lab up --topology")
+	r.enter(outside, "pharos lab status", "198.51.100.7")
+	r.enter(outside, "pharos lab exec n1", "n2", "n3")
+	r.enter(outside, "pharos lab exec tor1", "10.0.3.2")
+	r.does(outside, "bin/"+r.command("pharos drill run"), "PASSED")
+	r.enter(outside, "pharos lab down")
 	r.isDown("anycast")
 }
 

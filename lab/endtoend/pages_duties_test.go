@@ -28,6 +28,7 @@ var duties = []duty{
 	{"TestTheManualsLabs", "arp", "pharos explain vip office"},
 	{"TestTheManualsLabs", "contributing", "pharos-bench proxy "},
 	{"TestTheManualsLabs", "drills", "bin/pharos "},
+	{"TestTheManualsLabs", "labs", ""},
 	{"TestTheManualsLabs", "routers", "bin/pharos "},
 	{"TestTheManualsLabs", "upgrade", "bin/pharos "},
 	{"TestTheManualsRecipes", "recipes", ""},
@@ -51,6 +52,8 @@ var notRun = []struct{ page, begins, why string }{
 	{"README", "make test", "it runs these tests"},
 	{"contributing", "make build", "it has made the binary under test"},
 	{"contributing", "PHAROS_BIN=", "it runs one of these tests"},
+	{"labs", "containerlab deploy", "no distribution packages containerlab; TestDocker creates the same containers"},
+	{"labs", "containerlab destroy", "no distribution packages containerlab"},
 	{"routers", "lab/images/debian-root.sh unstable", "it downloads Debian unstable; make test runs the script for Debian 13"},
 }
 
