@@ -58,10 +58,14 @@ func (d *containers) deployed() {
 	d.routers()
 	d.answers()
 	d.drill("node-kill", "--node", "n2")
-	for _, command := range []string{"up", "down"} {
-		out, err := d.command(d.binary, "lab", command, "--name", d.name).CombinedOutput()
-		if err == nil || !strings.Contains(string(out), "containerlab destroy -t /") {
-			d.t.Errorf("lab %s: %v: %s", command, err, out)
+	for command, want := range map[string]string{
+		"lab up --name":   "containerlab destroy -t /",
+		"lab down --name": "containerlab destroy -t /",
+		"drill run router-restart --history off --lab": "use a lab with --driver netns",
+	} {
+		out, err := d.command(d.binary, append(strings.Fields(command), d.name)...).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), want) {
+			d.t.Errorf("%s: %v: %s", command, err, out)
 		}
 	}
 }

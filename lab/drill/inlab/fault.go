@@ -33,6 +33,11 @@ var (
 func (l *Lab) Fault(kind drill.Kind, node string, from ...string) (fault.Injector, error) {
 	switch {
 	case kind == drill.RouterStop:
+		// The daemons only stop with their container, which comes back in a new namespace that
+		// the drill does not watch.
+		if l.lab.NodeDir(l.router) != l.lab.HostDir(l.router) {
+			return nil, fmt.Errorf("%w: %s: %s runs in a container, whose daemons cannot be restarted: use a lab with --driver netns", drill.ErrNoFault, kind, l.router)
+		}
 		return l.routerStop(), nil
 	case kind == drill.Rogue:
 		return nil, fmt.Errorf("%w: %s: %s announces the VIP by BGP, and this fault needs a VIP in mode arp", drill.ErrNoFault, kind, l.Name())
