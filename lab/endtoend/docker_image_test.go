@@ -13,9 +13,11 @@ import (
 func (d *containers) loadsReleasedImage(dir string) {
 	d.t.Helper()
 	const image, name = "pharos:1.2.3-local", "pharos"
-	file := filepath.Join(dir, "pharos_1.0.0_amd64.image.tar")
+	file := filepath.Join(dir, "pharos_VERSION_amd64.image.tar")
 	m := openManual(d.t)
-	m.values["pharos:1.0.0"] = image
+	m.values["pharos:VERSION"] = image
+	m.values["10.0.1.2,10.0.2.2,10.0.3.2"] = "10.0.1.2" // the lab's containers form a cluster of three
+	d.run("sh", "-c", `openssl rand -hex 32 >"$0/secret"`, dir)
 	enter := func(words string) string {
 		d.t.Helper()
 		return d.run("env", "--chdir", dir, "sh", "-c", m.command(d.t, "install", words))
@@ -31,15 +33,14 @@ func (d *containers) loadsReleasedImage(dir string) {
 	defer d.run("umount", host)
 	d.run("nsenter", "--net="+host, "sh", "-ec", "ip link add eth0 up type veth peer name cable; ip link set cable up; ip address add 10.0.1.2/24 dev eth0")
 	defer d.run("nsenter", "--net="+host, "ip", "link", "delete", "eth0")
-	(&testbed{t: d.t}).await("the container to wait for a node", func() error {
-		// What it logs goes to standard error.
-		if said, err := d.command("docker", "logs", name).CombinedOutput(); err != nil || !strings.Contains(string(said), "waiting for pharos init") {
+	(&testbed{t: d.t}).await("the container to run a node", func() error {
+		if said, err := d.command("docker", "exec", name, "pharos", "status").CombinedOutput(); err != nil {
 			return errors.Join(errors.New(string(said)), err)
 		}
 		return nil
 	})
-	if said := enter("docker exec"); !strings.Contains(said, "The service has started the node.") {
-		d.t.Errorf("pharos init in a container: %q", said)
+	if said := enter("docker exec"); !strings.Contains(said, "10.0.1.2") {
+		d.t.Errorf("pharos status in a container: %q", said)
 	}
 	d.run("docker", "rm", "--force", name)
 	d.run("docker", "volume", "rm", name)

@@ -38,15 +38,21 @@ func TestTheManualsCluster(t *testing.T) {
 func (r *reader) installs() {
 	r.t.Helper()
 	r.page = "install"
-	r.enter("n1", "pharos init --name n1", "pharos join 10.0.1.2:7443 --token ")
-	r.starts("n1")
-	for _, n := range []string{"2", "3"} {
-		r.takesToken(r.look("n1", "pharos token create"))
-		// The page shows the command of the second node.
-		r.does("n"+n, strings.NewReplacer("--name n2", "--name n"+n, "10.0.2.2", "10.0."+n+".2").Replace(r.command("pharos join ")))
-		r.starts("n" + n)
-		r.look("n"+n, "pharos member list", "n1", "n"+n)
+	r.enter("client", "openssl rand")
+	nodes := []string{"n2", "n3", "n1"}
+	var inits []*background
+	for _, n := range nodes { // The lab's machines share one host name.
+		inits = append(inits, r.leave(n, r.command("pharos init --peers")+" --timeout 2m --name "+n))
 	}
+	for _, init := range inits {
+		init.ends(0, "is a member of the new cluster")
+	}
+	for _, n := range nodes {
+		r.start(n)
+	}
+	r.awaitVoters(3)
+	r.look("n2", "pharos member list", nodes...)
+	r.enter("n3", "pharos init --peers", "Nothing was changed")
 	r.put("cluster.yaml", r.document("neighbors:"))
 	r.enter("client", "pharos check -f")
 	r.enter("n1", "pharos diff -f", "web", "canary")
@@ -99,6 +105,7 @@ func (r *reader) seesThatItWorks() {
 	r.look("tor1", "ip -6 route show", "2001:db8:1::2", "2001:db8:2::2", "2001:db8:3::2")
 	r.page = "README"
 	r.enter("client", "pharos docs", "operations")
+	r.enter("client", "pharos docs sticky", "recipes")
 }
 
 // losesPowerInADrill leaves n3 as the drill "leave" does in the middle of its fault, and sees that a start brings it back.
@@ -118,6 +125,22 @@ func (r *reader) losesPowerInADrill() {
 	r.awaitVoters(3)
 	r.does("n3", strings.Replace(r.manual.command(r.t, "drills", "pharos drill rejoin"), "/var/lib/pharos", `"$PHAROS_DIR"`, 1))
 	r.does("n3", `test ! -e "$PHAROS_DIR/before-the-drill"`)
+}
+
+// reinstalls empties the disk of n3, which then needs a token.
+func (r *reader) reinstalls() {
+	defer func(page string) { r.page = page }(r.page)
+	r.page = "install"
+	r.stops("n3", syscall.SIGKILL)
+	r.does("n3", `find "$PHAROS_DIR" -mindepth 1 -delete`)
+	r.leave("n3", r.command("pharos init --peers")+" --name n3").ends(1, "pharos join")
+	r.leader("n1")
+	r.does("n1", "pharos member remove n3")
+	r.awaitVoters(2)
+	r.takesToken(r.enter("n1", "pharos token create"))
+	r.enter("n3", "pharos join ")
+	r.starts("n3")
+	r.awaitVoters(3)
 }
 
 // losesNodes has the cluster lose a log, a node, its majority, and at last all nodes.
@@ -147,6 +170,7 @@ func (r *reader) losesNodes() {
 	r.starts("n3")
 	r.awaitVoters(3)
 	r.losesPowerInADrill()
+	r.reinstalls()
 
 	r.stops("n3", syscall.SIGKILL)
 	r.manual.values["NAME"] = "n3"
@@ -171,6 +195,13 @@ func (r *reader) losesNodes() {
 	r.page = "install"
 	r.enter("b2", "pharos init", "10.0.22.2")
 	r.servesByHand("b2")
+
+	r.t.Setenv("PHAROS_DIR", filepath.Join(r.home, "readme"))
+	r.page = "README"
+	r.put("cluster.yaml", r.document("neighbors:"))
+	r.manual.values["10.0.1.2,10.0.2.2,10.0.3.2"] = "10.0.22.2"
+	r.enter("b2", "pharos init --peers", "is a member of the new cluster")
+	r.servesByHand("b2", "app2")
 }
 
 // servesByHand runs a node without a service, until its configuration has these texts.

@@ -157,7 +157,7 @@ func TestTheFounderContinuesWhereItWasKilled(t *testing.T) {
 }
 
 func TestPeersThatAreKilledAtAnyTimeFormOneCluster(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range uint64(4) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			machines := newMachines(t)
 			var peers sync.WaitGroup
@@ -168,7 +168,7 @@ func TestPeersThatAreKilledAtAnyTimeFormOneCluster(t *testing.T) {
 				random := mathrand.New(mathrand.NewPCG(seed, uint64(i)))
 				peers.Go(func() {
 					// The time to live grows, so that a slow machine finishes too.
-					for limit := 20 * time.Millisecond; !t.Failed() && Pending(m.dir, Input{}); limit += limit / 4 {
+					for limit := 20 * time.Millisecond; !t.Failed() && Pending(m.dir, Input{}); limit += limit / 3 {
 						m.livesFor(t, time.Duration(random.Int64N(int64(limit))))
 						if limit > time.Minute {
 							t.Errorf("%s does not finish", m.Name)

@@ -71,7 +71,7 @@ type Config struct {
 	// so that journalctl PHAROS_STATUS=502 finds the requests with that status.
 	AccessLogJournald bool `json:"access_log_journald"`
 	// Engine is the kernel interface for network I/O. With "auto", the node uses io_uring if the kernel allows it, since that takes
-	// up to a third less CPU time. Otherwise it uses epoll.
+	// less CPU time. Otherwise it uses epoll.
 	Engine string `json:"engine" default:"auto" words:"auto epoll io_uring"`
 	// Metrics is the host:port at which Prometheus scrapes the node, over plain HTTP. Default: the host of address, port 9090.
 	Metrics string `json:"metrics" off:"off"`
