@@ -326,7 +326,7 @@ func (m *machine) removesPackage(a ann) {
 func (m *machine) startsAfterInstallation() {
 	m.t.Helper()
 	said := m.install(deb(firstVersion))
-	if !strings.Contains(said, "To create a cluster:      pharos init\n") {
+	if !strings.Contains(said, "To create a cluster of one node:       pharos init\n") {
 		m.t.Errorf("dpkg does not say how to go on:\n%s", said)
 	}
 	waits := m.show("MainPID")
