@@ -50,6 +50,7 @@ var duties = []duty{
 // notRun has the commands that no test runs, each with the reason.
 var notRun = []struct{ page, begins, why string }{
 	{"README", "make test", "it runs these tests"},
+	{"README", "make package", "it builds for two architectures; TestSystemd runs its script for one"},
 	{"contributing", "make build", "it has made the binary under test"},
 	{"contributing", "PHAROS_BIN=", "it runs one of these tests"},
 	{"labs", "containerlab deploy", "no distribution packages containerlab; TestDocker creates the same containers"},
@@ -61,7 +62,7 @@ var notRun = []struct{ page, begins, why string }{
 // of them in full, too.
 var onlyNames = []string{
 	"pharos allow", "pharos apply", "pharos apply --canary 5m", "pharos ca rotate", "pharos cache purge", "pharos decap", "pharos diff --requests", "pharos drill run",
-	"pharos drill run --cluster", "pharos drill show", "pharos explain request", "pharos explain vip", "pharos join", "pharos lab",
+	"pharos drill run --cluster", "pharos drill show", "pharos explain request", "pharos explain vip", "pharos init --peers", "pharos join", "pharos lab",
 	"pharos server drain", "pharos token revoke", "pharos undrain",
 }
 
