@@ -61,7 +61,7 @@ func Join(ctx context.Context, c JoinConfig) (*Joined, error) {
 	if err != nil {
 		return nil, err
 	}
-	request := joinRequest{TokenID: c.Token.ID(), Secret: c.Token.secret[:], Node: c.Name, Address: c.Address, CSR: applicant.CSR}
+	request := joinRequest{TokenID: c.Token.ID(), Secret: c.Token.secret[:], Node: c.Name, Address: c.Address, CSR: applicant.CSR, ReadsTrust: true}
 	for start := time.Now(); ; {
 		joined, err := joinOnce(ctx, c, applicant.key, request)
 		if err == nil || !errors.Is(err, ErrRetry) || time.Since(start) > joinPatience {

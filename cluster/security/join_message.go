@@ -23,6 +23,8 @@ type joinRequest struct {
 	Node    string `json:"node"`
 	Address string `json:"address"` // control address, host:port
 	CSR     []byte `json:"csr"`     // DER; only its key and signature are used
+	// ReadsTrust says that the node supports fsm.Trust, which the previous release does not.
+	ReadsTrust bool `json:"reads_trust,omitempty"`
 }
 
 // joinAnswer is the answer to a joining node. If the join is refused, Code gives the reason,

@@ -138,6 +138,9 @@ func (s *JoinServer) admit(ctx context.Context, request joinRequest) (joinAnswer
 	if len(request.Secret) != secretBytes || len(request.TokenID) != 2*tokenIDBytes {
 		return joinAnswer{}, fmt.Errorf("%w: the token has the wrong size", ErrInvalidRequest)
 	}
+	if s.identity.Trust() != nil && !request.ReadsTrust { // As a member, it would block all changes.
+		return joinAnswer{}, fmt.Errorf("%w: this release of pharos cannot read the state of a cluster that has removed a member: upgrade the new node first; the token is still valid", ErrInvalidRequest)
+	}
 	if _, err := s.identity.answer(request.Node, public); err != nil { // before the token is used up
 		return joinAnswer{}, err
 	}

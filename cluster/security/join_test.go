@@ -304,6 +304,28 @@ func TestJoinServerRefusesForeignKeys(t *testing.T) {
 	}
 }
 
+func TestThePreviousReleaseCannotJoinAfterARemoval(t *testing.T) {
+	_, id := create(t, "n1")
+	applicant, err := NewApplicant()
+	if err != nil {
+		t.Fatal(err)
+	}
+	token := tokenFor(t, id)
+	d := openDoor(token)
+	if err := id.KeepTrust(&fsm.Trust{Version: 1, Nodes: map[string]fsm.KeyHash{"n1": id.Key()}}); err != nil {
+		t.Fatal(err)
+	}
+	server := NewJoinServer(id, d, nil)
+	request := joinRequest{TokenID: token.ID(), Secret: token.secret[:], Node: "n2", Address: "127.0.0.1:1", CSR: applicant.CSR}
+	if _, err := server.admit(t.Context(), request); !errors.Is(err, ErrInvalidRequest) || d.asked != 0 {
+		t.Errorf("%v, want ErrInvalidRequest before the token is spent", err)
+	}
+	request.ReadsTrust = true
+	if _, err := server.admit(t.Context(), request); err != nil {
+		t.Errorf("after the upgrade: %v", err)
+	}
+}
+
 func FuzzReadMessage(f *testing.F) {
 	var good bytes.Buffer
 	if err := writeMessage(&good, joinRequest{TokenID: "00", Node: "n1"}); err != nil {

@@ -3,8 +3,10 @@ package store
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
@@ -89,6 +91,24 @@ func Begin(cfg Config, state fsm.State) error {
 	return os.RemoveAll(aside) // it was empty
 }
 
+// BeginTogether makes a store in which all members of state are voters. Each of them must get the same state, since
+// it is the first entry of their logs.
+func BeginTogether(cfg Config, state fsm.State) error {
+	aside, err := replace(cfg, func(s *Store) error { return s.begin(state, 1) })
+	if err != nil {
+		return err
+	}
+	return os.RemoveAll(aside)
+}
+
+// Move moves a store that is not in use to a data directory that has none, on the same file system.
+func Move(from, to string) error {
+	if err := unix.Rename(raftDir(from), raftDir(to)); err != nil { // unlike os.Rename, it replaces an empty directory
+		return fmt.Errorf("move the store to %s: %w", raftDir(to), err)
+	}
+	return atomicfile.SyncDir(to)
+}
+
 // replace puts a new store, with the data from fill, in the place of the one in cfg.Dir. It
 // returns the directory where it keeps the old store.
 func replace(cfg Config, fill func(*Store) error) (aside string, err error) {
@@ -135,16 +155,18 @@ func replace(cfg Config, fill func(*Store) error) (aside string, err error) {
 	return aside, nil
 }
 
-// begin writes the first snapshot of an empty store, with the given state and with this node as
-// the only voter.
+// begin writes the first snapshot of an empty store, with the given state and with its members as
+// the voters.
 func (s *Store) begin(state fsm.State, term uint64) error {
-	address := raft.ServerAddress(s.cfg.Address)
-	_, trans := raft.NewInmemTransport(address)
-	alone := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: raft.ServerID(s.cfg.Name), Address: address}}}
+	_, trans := raft.NewInmemTransport(raft.ServerAddress(s.cfg.Address))
+	var voters raft.Configuration
+	for _, name := range slices.Sorted(maps.Keys(state.Members)) {
+		voters.Servers = append(voters.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(name), Address: raft.ServerAddress(state.Members[name].Address)})
+	}
 	if err := s.votes().SetUint64(currentTerm, term); err != nil {
 		return err
 	}
-	sink, err := s.snaps.Create(1, 1, term, alone, 1, trans)
+	sink, err := s.snaps.Create(1, 1, term, voters, 1, trans)
 	if err != nil {
 		return err
 	}

@@ -26,15 +26,16 @@ import (
 // The client goes first: a stranger who connects gets nothing to test guesses against.
 
 const (
-	// serverName is how a peer tells a client of this protocol from others. The ALPN name is that of the HTTP API,
-	// so that a running member completes the handshake, shows its certificate, and audits no refusal.
-	serverName = "formation.pharos.invalid"
+	// serverName is in the certificate of a peer that waits. Members that find it at a member's address quote it in
+	// their error. The ALPN name is that of the HTTP API, so that a running member completes the handshake, shows its
+	// certificate, and audits no refusal.
+	serverName = "an-empty-node-that-needs-pharos-join.invalid"
 
 	dialTimeout     = time.Second // so that a peer which drops packets does not hold up a round
 	exchangeTimeout = 5 * time.Second
 	// transferTimeout is for the largest document on the slowest link that a cluster supports.
 	transferTimeout = 2 * time.Minute
-	maxMessage      = 2 * yamldoc.MaxDocument // base64
+	maxMessage      = 8 * yamldoc.MaxDocument // JSON in base64
 )
 
 // stretching is the number of PBKDF2 iterations, which slow down guesses at a weak secret. Tests lower it.
@@ -51,7 +52,7 @@ func (e *memberError) Error() string { return "is already a member of cluster " 
 type key []byte
 
 func newKey(secret []byte) (key, error) {
-	return pbkdf2.Key(sha256.New, string(secret), []byte(serverName), stretching, sha256.Size)
+	return pbkdf2.Key(sha256.New, string(secret), []byte("pharos formation"), stretching, sha256.Size)
 }
 
 // proof returns what the client or the server of conn must send.
@@ -116,7 +117,7 @@ func (k key) call(ctx context.Context, peer netip.AddrPort, req request) (answer
 	if err := k.authenticate(conn, true); err != nil {
 		return answer{}, err
 	}
-	if req.WantDocument {
+	if req.WantDocument || req.Prepare != nil {
 		_ = raw.SetDeadline(time.Now().Add(transferTimeout))
 	}
 	if err := json.NewEncoder(conn).Encode(req); err != nil {
@@ -138,12 +139,13 @@ func (k key) serve(raw net.Conn, config *tls.Config, handle func(request) answer
 	_ = raw.SetDeadline(time.Now().Add(exchangeTimeout))
 	conn := tls.Server(raw, config)
 	var req request
-	if conn.Handshake() != nil || k.authenticate(conn, false) != nil || json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&req) != nil {
+	if conn.Handshake() != nil || k.authenticate(conn, false) != nil {
 		return
 	}
-	a := handle(req)
 	_ = raw.SetDeadline(time.Now().Add(transferTimeout))
-	_ = json.NewEncoder(conn).Encode(a)
+	if json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&req) == nil {
+		_ = json.NewEncoder(conn).Encode(handle(req))
+	}
 }
 
 // serverTLS returns the TLS configuration of a peer that waits for the others.
@@ -152,7 +154,7 @@ func serverTLS() (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	template := &x509.Certificate{DNSNames: []string{serverName}}
+	template := &x509.Certificate{DNSNames: []string{serverName}, NotAfter: time.Now().AddDate(100, 0, 0)}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
 	if err != nil {
 		return nil, fmt.Errorf("create a temporary certificate: %w", err)

@@ -1,16 +1,19 @@
 // Package formation creates one cluster from machines that all run the same command, in any order.
 //
 // Each peer listens on its control port, and asks the others how they are. They prove to each other that they have
-// the shared secret (channel.go). The peer with the lowest address is the founder. It creates the CA only if it hears
-// from every peer that it is blank and has the same settings. A majority would not be enough: two machines that were
-// reinstalled would found a second cluster beside the third. The founder then sends each peer its certificate, and
-// creates the Raft log when all have one. So the cluster exists only after the last use of the secret, which no member
-// keeps or accepts.
+// the shared secret (channel.go). The peer with the lowest address is the founder. It acts only if it hears from every
+// peer that it is blank and has the same settings. A majority would not be enough: two machines that were reinstalled
+// would found a second cluster beside the third.
 //
-// A process may be killed at any point. These files in the directory "forming" let the next one continue:
+// The founder coordinates a two-phase commit:
 //
-//   - request.json has the settings that "pharos init" was given.
-//   - founder/ has the new identity of the founder, and which peers have their certificates.
+//  1. It creates a CA and the first state, and each peer stages a whole data directory with them. All are voters
+//     in that state, so the cluster never depends on the founder's disk. A later attempt replaces the stages.
+//  2. When all have a stage, the founder moves its own into place, and tells the others to do so. A peer that
+//     misses this does so when it sees a running member of the staged cluster.
 //
-// A node becomes a member by one rename, that of its identity. It removes "forming" before it starts.
+// So the cluster exists only after the last use of the secret, which no member keeps or accepts.
+//
+// A process may be killed at any point. The directory "forming" has the stage, and the settings that "pharos init" was
+// given, with which the next process continues. A node removes it before it starts.
 package formation

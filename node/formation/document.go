@@ -68,6 +68,6 @@ func (d Document) command(identity *security.Identity) (fsm.Command, error) {
 		}
 		return identity.SealSecret(credential.Purpose, c.Text)
 	})
-	command := fsm.Command{By: identity.Name(), Note: &fsm.Note{Comment: "pharos init"}, ApplyConfig: &fsm.ApplyConfig{Config: c, Seed: leader.NewSeed()}}
+	command := fsm.Command{Note: &fsm.Note{Comment: "pharos init"}, ApplyConfig: &fsm.ApplyConfig{Config: c, Seed: leader.NewSeed()}}
 	return history.Limit(fsm.State{}, command, time.Now()), nil
 }

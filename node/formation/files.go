@@ -11,12 +11,11 @@ import (
 	"github.com/pharos-lb/pharos/cluster/atomicfile"
 	"github.com/pharos-lb/pharos/cluster/security"
 	"github.com/pharos-lb/pharos/cluster/store"
+	"github.com/pharos-lb/pharos/node/nodefile"
 )
 
-func formingDir(dir string) string   { return filepath.Join(dir, "forming") }
-func requestFile(dir string) string  { return filepath.Join(formingDir(dir), "request.json") }
-func founderDir(dir string) string   { return filepath.Join(formingDir(dir), "founder") }
-func decisionFile(dir string) string { return filepath.Join(founderDir(dir), "decision.json") }
+func formingDir(dir string) string  { return filepath.Join(dir, nodefile.FormingDir) }
+func requestFile(dir string) string { return filepath.Join(formingDir(dir), "request.json") }
 
 // exists is also true if it cannot tell, so that an unreadable directory is never taken for an empty one.
 func exists(path string) bool {
@@ -29,11 +28,8 @@ func Blank(dir string) bool {
 	return !exists(security.Path(dir)) && !store.Opened(dir) && store.Lost(dir) == nil
 }
 
-// Decided reports whether the node in dir is a founder whose CA other peers may have.
-func Decided(dir string) bool { return exists(decisionFile(dir)) }
-
-// forming reports whether the node in dir can still take part. The founder has its log before its identity.
-func forming(dir string) bool { return Blank(dir) || Decided(dir) && !exists(security.Path(dir)) }
+// forming reports whether the node in dir can still take part.
+func forming(dir string) bool { return Blank(dir) || Committing(dir) }
 
 // Unfinished reports whether dir still has files of this package. The node must not start then, since the process
 // that removes them may have its control port.
@@ -43,14 +39,14 @@ func Unfinished(dir string) bool { return exists(formingDir(dir)) }
 func clean(dir string) error { return os.RemoveAll(formingDir(dir)) }
 
 // Request stores settings, so that "pharos serve" continues with them if the caller does not finish. withdraw restores
-// the state before, unless the cluster is already being created.
+// the state before, unless the cluster may exist already.
 func Request(dir string, s Settings) (withdraw func() error, err error) {
 	data, err := json.Marshal(s)
 	if err != nil {
 		return nil, err
 	}
 	before, _ := os.ReadFile(requestFile(dir))
-	fresh := !exists(dir)
+	fresh, waited := !exists(dir), Unfinished(dir)
 	if err := os.MkdirAll(formingDir(dir), 0o700); err != nil {
 		return nil, err
 	}
@@ -58,8 +54,10 @@ func Request(dir string, s Settings) (withdraw func() error, err error) {
 		switch {
 		case before != nil:
 			return atomicfile.Write(requestFile(dir), before, 0o600)
-		case Decided(dir):
+		case prepared(dir) != "":
 			return nil
+		case waited:
+			return os.Remove(requestFile(dir))
 		}
 		err := clean(dir)
 		if fresh {

@@ -36,7 +36,7 @@ func TestEveryStartOrderFormsOneCluster(t *testing.T) {
 				attempts = append(attempts, machines[order[i]-'1'].start(t))
 				if i < 2 {
 					attempts[i].sees(t, "the earlier peers", func(p Progress) bool { return len(p.Ready) == i && len(p.Absent) == 2-i })
-					if Decided(machines[0].dir) {
+					if prepared(machines[0].dir) != "" {
 						t.Fatal("the founder has not waited for all peers")
 					}
 				}
@@ -67,7 +67,7 @@ func TestAMistakeHoldsUpTheClusterUntilItIsCorrected(t *testing.T) {
 				a.sees(t, want, func(p Progress) bool { return strings.Contains(fmt.Sprint(p.Conflict()), want) })
 			}
 			third.stop()
-			if Decided(machines[0].dir) || !Blank(wrong.dir) {
+			if prepared(machines[0].dir) != "" || !Blank(wrong.dir) {
 				t.Fatal("a cluster was created")
 			}
 			// The same document, as Windows saves it.
@@ -118,7 +118,7 @@ func TestEmptyDisksFoundNoSecondCluster(t *testing.T) {
 			}
 			for n, a := range attempts {
 				a.sees(t, "a member", func(p Progress) bool { return strings.Contains(fmt.Sprint(p.Conflict()), "pharos join") })
-				if a.stop(); !Blank(machines[wiped[n]].dir) || Decided(machines[wiped[n]].dir) {
+				if a.stop(); !Blank(machines[wiped[n]].dir) || prepared(machines[wiped[n]].dir) != "" {
 					t.Error("an empty disk has become a member")
 				}
 			}
@@ -126,33 +126,64 @@ func TestEmptyDisksFoundNoSecondCluster(t *testing.T) {
 	}
 }
 
-// A founder that has decided, and whose peers are members, whether it knows that or not.
-func TestTheFounderContinuesWhereItWasKilled(t *testing.T) {
-	for _, step := range []string{"the answers were lost", "the log was created"} {
-		t.Run(step, func(t *testing.T) {
-			machines := newMachines(t)
-			founder := machines[0]
-			succeed(t, founder.start(t), machines[1].start(t), machines[2].start(t))
-			d := decision{Seats: map[netip.AddrPort]seat{}}
-			for _, m := range machines[1:] {
-				d.Seats[m.Address] = seat{Name: m.Name, Accepted: step == "the log was created"}
-			}
-			err := errors.Join(os.MkdirAll(founderDir(founder.dir), 0o700), os.Rename(security.Path(founder.dir), security.Path(founderDir(founder.dir))), d.save(founder.dir))
-			if step == "the answers were lost" {
-				err = errors.Join(err, os.RemoveAll(filepath.Join(founder.dir, "raft")))
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
-			again := founder.start(t)
-			if step == "the answers were lost" {
-				again.sees(t, "both peers absent", func(p Progress) bool { return len(p.Absent) == 2 })
-				machines[1].runs(t)
-				machines[2].runs(t)
-			}
-			succeed(t, again)
-			oneCluster(t, machines)
-		})
+// uncommit takes a member back to the moment before its commit or, with midway, into it.
+func (m *machine) uncommit(t *testing.T, midway bool) {
+	t.Helper()
+	identity, err := security.Load(m.dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stage := stageDir(m.dir)
+	err = errors.Join(os.MkdirAll(stage, 0o700), os.WriteFile(preparedFile(m.dir), []byte(identity.ClusterID()), 0o600))
+	for _, name := range []string{"security", "pharos.yaml", "raft"} {
+		if name != "raft" || !midway {
+			err = errors.Join(err, os.Rename(filepath.Join(m.dir, name), filepath.Join(stage, name)))
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestTheFounderIsLostDuringTheCommit(t *testing.T) {
+	formed := func(t *testing.T) []*machine {
+		machines := newMachines(t)
+		succeed(t, machines[0].start(t), machines[1].start(t), machines[2].start(t))
+		machines[0].dir = t.TempDir()
+		machines[2].uncommit(t, false)
+		return machines
+	}
+	t.Run("before another peer has committed", func(t *testing.T) {
+		machines := formed(t)
+		machines[1].uncommit(t, false)
+		succeed(t, machines[0].start(t), machines[1].start(t), machines[2].start(t))
+		oneCluster(t, machines)
+	})
+	t.Run("while another peer commits", func(t *testing.T) {
+		machines := formed(t)
+		machines[1].uncommit(t, true)
+		founder, last := machines[0].start(t), machines[2].start(t)
+		succeed(t, machines[1].start(t))
+		machines[1].runs(t)
+		succeed(t, last)
+		oneCluster(t, machines[1:])
+		founder.sees(t, "the cluster", func(p Progress) bool { return p.Exists })
+	})
+}
+
+func TestPeerListsAsTemplatesWriteThem(t *testing.T) {
+	for list, want := range map[string]string{
+		"10.0.0.2, 10.0.0.1,":         "10.0.0.1,10.0.0.2",
+		"10.0.0.1:7443\n10.0.0.2:1\n": "10.0.0.1,10.0.0.2:1",
+		"[2001:DB8::2] 2001:db8:0::1": "2001:db8::1,2001:db8::2",
+		"10.0.0.1,10.0.0.1:7443":      "listed twice",
+		"fe80::1":                     "is invalid",
+		"lb1.example.com":             "must be an IP address",
+		",":                           "there are 0 peers",
+	} {
+		if peers, err := ParsePeers([]string{list}); List(peers) != want && (err == nil || !strings.Contains(err.Error(), want)) {
+			t.Errorf("%q: %v, %v; want %s", list, peers, err, want)
+		}
 	}
 }
 

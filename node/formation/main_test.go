@@ -114,7 +114,7 @@ func succeed(t *testing.T, attempts ...*attempt) {
 	}
 }
 
-// oneCluster checks that the machines are members of the same cluster, that only the first has a log, and that no
+// oneCluster checks that the machines are members of the same cluster, that each has a log, and that no
 // secret is left.
 func oneCluster(t *testing.T, machines []*machine) {
 	t.Helper()
@@ -130,7 +130,7 @@ func oneCluster(t *testing.T, machines []*machine) {
 		if identity.Name() != m.Name || identity.Fingerprint() != first.Fingerprint() {
 			t.Errorf("%s is %s of cluster %s, want cluster %s", m.Name, identity.Name(), identity.ClusterID(), first.ClusterID())
 		}
-		if has, err := store.HasState(m.dir); has != (i == 0) || err != nil {
+		if has, err := store.HasState(m.dir); !has || err != nil {
 			t.Errorf("%s has a log: %t, %v", m.Name, has, err)
 		}
 		if file, err := nodefile.Load(m.dir); err != nil || List(PeersOf(file)) != List(m.Peers) {

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/security"
-	"github.com/pharos-lb/pharos/node/nodefile"
 	"github.com/pharos-lb/pharos/node/tasks"
 )
 
@@ -34,17 +33,25 @@ type hello struct {
 }
 
 type request struct {
-	From         hello           `json:"from"`
-	WantDocument bool            `json:"want_document,omitempty"`
-	Grant        json.RawMessage `json:"grant,omitempty"` // from the founder: see security.Identity.Grant
+	From         hello     `json:"from"`
+	WantDocument bool      `json:"want_document,omitempty"`
+	Prepare      *proposal `json:"prepare,omitempty"`
+	Commit       string    `json:"commit,omitempty"` // the ID of the staged cluster
+}
+
+// proposal is what a peer needs to be a member.
+type proposal struct {
+	Grant    json.RawMessage `json:"grant"` // see security.Identity.Grant
+	Snapshot []byte          `json:"snapshot"`
 }
 
 type answer struct {
 	From     hello    `json:"from"`
-	Decided  bool     `json:"decided,omitempty"` // the founder has created the CA
 	Document Document `json:"document,omitzero"`
 	Error    string   `json:"error,omitempty"`
 }
+
+var errRestarted = errors.New("it was restarted")
 
 // peer is this node while it forms a cluster.
 type peer struct {
@@ -57,8 +64,9 @@ type peer struct {
 	wake      chan struct{}
 	hadPort   bool
 
-	mu    sync.Mutex                // held while the directory changes
-	heard map[netip.AddrPort]string // the CSR of each peer that has called, which is new after each restart
+	mu      sync.Mutex                // held while the directory changes
+	failure error                     // why this node could not follow the founder's last request
+	heard   map[netip.AddrPort]string // the CSR of each peer that has called, which is new after each restart
 }
 
 // Form returns when the node in dir is a member, and can start. It calls report after each round of questions to the
@@ -67,6 +75,10 @@ type peer struct {
 func Form(ctx context.Context, dir string, s Settings, report func(Progress) error) error {
 	p, err := newPeer(dir, s)
 	if err != nil {
+		return err
+	}
+	// Other commands see by this directory that the node waits for its peers.
+	if err := os.MkdirAll(formingDir(dir), 0o700); err != nil {
 		return err
 	}
 	// A process that only watched leaves the files to the one with the port: see Unfinished.
@@ -108,12 +120,9 @@ func (p *peer) run(ctx context.Context, report func(Progress) error) error {
 				return listenErr
 			}
 		}
-		views := p.askAll(ctx)
-		progress := p.judge(views)
-		if p.hadPort && p.Address == p.founder() {
-			if err := p.found(ctx, views, &progress); err != nil {
-				return err
-			}
+		progress, err := p.round(ctx)
+		if err != nil {
+			return err
 		}
 		if !forming(p.dir) {
 			break
@@ -131,6 +140,25 @@ func (p *peer) run(ctx context.Context, report func(Progress) error) error {
 		}
 	}
 	return nil
+}
+
+// round asks the peers, and takes the step that their answers allow.
+func (p *peer) round(ctx context.Context) (Progress, error) {
+	views := p.askAll(ctx)
+	p.mu.Lock()
+	progress, committed := p.judge(views)
+	var err error
+	if p.hadPort && forming(p.dir) && (committed || Committing(p.dir)) {
+		err = commit(p.dir)
+	}
+	p.mu.Unlock()
+	if err == nil && p.hadPort && p.Address == p.founder() && len(progress.Ready) == len(views) && Blank(p.dir) {
+		var obstacle *Obstacle
+		if obstacle, err = p.found(ctx, views); obstacle != nil {
+			progress.Absent = append(progress.Absent, *obstacle)
+		}
+	}
+	return progress, err
 }
 
 // listen answers the other peers until stop is called. stop lets the answers that are under way reach them.
@@ -165,7 +193,11 @@ func (p *peer) listen() (stop func(), err error) {
 func (p *peer) handle(req request) answer {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	a := answer{From: p.hello, Decided: Decided(p.dir)}
+	a := answer{From: p.hello}
+	if !Blank(p.dir) {
+		a.Error = "it has just become a member"
+		return a
+	}
 	if p.conflictWith(req.From) != nil {
 		return a // the caller finds the same conflict
 	}
@@ -176,35 +208,33 @@ func (p *peer) handle(req request) answer {
 	if req.WantDocument {
 		a.Document = p.Document
 	}
-	if req.Grant != nil {
-		if err := p.accept(req); err != nil {
-			a.Error = err.Error()
+	if req.Prepare != nil || req.Commit != "" {
+		if p.failure = p.follow(req); p.failure != nil {
+			a.Error = rootCause(p.failure).Error()
+		} else if req.Commit != "" {
+			tasks.Notify(p.wake)
 		}
-		tasks.Notify(p.wake)
 	}
 	return a
 }
 
-// accept makes this node a member.
-func (p *peer) accept(req request) error {
-	if req.From.Address != p.founder() || !Blank(p.dir) {
-		return errors.New("this node did not ask for a certificate")
+// follow carries out one phase of the commit.
+func (p *peer) follow(req request) error {
+	switch {
+	case req.From.Address != p.founder():
+		return errors.New("the request is not from the founder")
+	case req.Prepare == nil && req.Commit != prepared(p.dir):
+		return errors.New("this node has not stored that cluster")
+	case req.Prepare == nil:
+		return commit(p.dir)
 	}
-	if err := p.writeNodeFile(); err != nil {
+	if err := discardStage(p.dir); err != nil {
 		return err
 	}
-	return p.applicant.Accept(p.dir, p.Name, req.Grant)
-}
-
-// writeNodeFile writes the node file, unless the operator or an earlier attempt has.
-func (p *peer) writeNodeFile() error {
-	if _, err := nodefile.Load(p.dir); !errors.Is(err, nodefile.ErrNoNode) {
+	if err := p.applicant.Accept(stageDir(p.dir), p.Name, req.Prepare.Grant); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(p.dir, 0o700); err != nil {
-		return err
-	}
-	return nodefile.Write(p.dir, p.nodeFile())
+	return p.completeStage(req.Prepare.Snapshot)
 }
 
 // view is the result of asking one peer.

@@ -14,7 +14,7 @@ type Progress struct {
 	Ready     []netip.AddrPort // they wait with the same settings
 	Absent    []Obstacle       // they do not answer
 	Conflicts []Obstacle       // their settings differ, or they belong to a cluster
-	// Exists says that a peer is a member of a cluster which cannot take this node by the secret any more.
+	// Exists says that a peer is a member of a cluster that was formed without this node's present disk.
 	Exists bool
 }
 
@@ -62,19 +62,21 @@ func joined(obstacles []Obstacle) string {
 	return strings.Join(texts, "; ")
 }
 
-// judge sorts the answers of a round.
-func (p *peer) judge(views []view) (progress Progress) {
-	// Once the founder has decided, some peers are members before the others.
-	decided := Decided(p.dir) || slices.ContainsFunc(views, func(v view) bool { return v.address == p.founder() && v.Decided })
+// judge sorts the answers of a round. committed says that the cluster which this node has staged exists.
+func (p *peer) judge(views []view) (progress Progress, committed bool) {
+	if p.failure != nil {
+		progress.Absent = append(progress.Absent, Obstacle{p.Address, fmt.Errorf("(this node) could not store the new cluster: %w", rootCause(p.failure))})
+	}
 	for i, v := range views {
-		_, member := errors.AsType[*memberError](v.err)
+		member, isMember := errors.AsType[*memberError](v.err)
 		var conflict error
 		switch {
-		case member && decided:
+		case isMember && member.cluster != "" && member.cluster == prepared(p.dir):
+			// The certificate is not verified, but only peers know the ID until the cluster exists.
+			committed = true
 			continue
-		case member:
-			conflict = v.err
-			progress.Exists = progress.Exists || v.address == p.founder() || p.Address == p.founder()
+		case isMember:
+			conflict, progress.Exists = v.err, true
 		case v.address == p.Address:
 			if v.err != nil && !errors.Is(v.err, errSecret) && !errors.Is(v.err, syscall.ECONNREFUSED) {
 				progress.Conflicts = append(progress.Conflicts, Obstacle{v.address, errors.New("is this node's control port, and another program uses it")})
@@ -94,18 +96,23 @@ func (p *peer) judge(views []view) (progress Progress) {
 			progress.Ready = append(progress.Ready, v.address)
 		}
 	}
-	return progress
+	return progress, committed
 }
 
-// absence explains why a peer did not answer, without the ports of the connection, which change in each round.
+// absence explains why a peer did not answer.
 func absence(err error) error {
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return errors.New(`does not run "pharos init" or "pharos serve" yet`)
 	}
-	for inner := err; inner != nil; inner = errors.Unwrap(inner) {
-		err = inner
+	return fmt.Errorf("does not answer (%w)", rootCause(err))
+}
+
+// rootCause leaves out ports and temporary files, with which each round would log a new line.
+func rootCause(err error) error {
+	for errors.Unwrap(err) != nil {
+		err = errors.Unwrap(err)
 	}
-	return fmt.Errorf("does not answer (%w)", err)
+	return err
 }
 
 // conflictOf compares a peer that has answered with this node, and with the peers before it.

@@ -20,11 +20,11 @@ func Pending(dir string, env Input) bool {
 		return Unfinished(dir)
 	}
 	file, _ := nodefile.Load(dir)
-	return env.Forms() || file.SecretFile != "" || exists(requestFile(dir))
+	return env.Forms() || file.SecretFile != "" || exists(requestFile(dir)) || Committing(dir)
 }
 
-// Stored returns the settings of the last "pharos init" or, without them, those of env and the node file.
-func Stored(dir string, env Input) (s Settings, err error) {
+// stored returns the settings of the last "pharos init" or, without them, those of env and the node file.
+func stored(dir string, env Input) (s Settings, err error) {
 	if err := readJSON(requestFile(dir), &s); !errors.Is(err, fs.ErrNotExist) {
 		return s, err
 	}
@@ -40,10 +40,10 @@ func Continue(ctx context.Context, dir string, env Input, tell func(missing stri
 	if !forming(dir) {
 		return Finish(dir)
 	}
-	s, err := Stored(dir, env)
+	s, err := stored(dir, env)
 	if err == nil {
 		err = Form(ctx, dir, s, func(p Progress) error {
-			if now, _ := Stored(dir, env); !reflect.DeepEqual(now, s) {
+			if now, _ := stored(dir, env); !reflect.DeepEqual(now, s) {
 				return errChanged
 			}
 			tell(p.Awaited())

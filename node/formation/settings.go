@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/pharos-lb/pharos/cluster/boundedfile"
 	"github.com/pharos-lb/pharos/cluster/config/yamldoc"
@@ -37,13 +38,15 @@ type Input struct {
 
 // Environment returns the settings that the environment has.
 func Environment() Input {
-	list := func(name string) []string {
-		return strings.FieldsFunc(os.Getenv(name), func(r rune) bool { return r == ',' || r == ' ' })
-	}
+	list := func(name string) []string { return words(os.Getenv(name)) }
 	return Input{
 		Peers: list("PHAROS_PEERS"), SecretFile: os.Getenv("PHAROS_SECRET_FILE"), ConfigFile: os.Getenv("PHAROS_CONFIG_FILE"),
 		Name: os.Getenv("PHAROS_NAME"), Address: os.Getenv("PHAROS_ADDRESS"), NodeAddresses: list("PHAROS_NODE_ADDRESS"),
 	}
+}
+
+func words(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 }
 
 // Or returns in, with the settings of other in place of those that it lacks.
@@ -85,7 +88,7 @@ func (in Input) Read(dir string) (Settings, error) {
 	file, err := nodefile.Load(dir)
 	hasFile := err == nil
 	if hasFile {
-		in = in.Or(Input{Peers: append(file.Peers, file.Address), SecretFile: file.SecretFile, ConfigFile: file.ConfigFile, Name: file.Name, Address: file.Address})
+		in = in.Or(Input{Peers: words(List(PeersOf(file))), SecretFile: file.SecretFile, ConfigFile: file.ConfigFile, Name: file.Name, Address: file.Address})
 	} else if !errors.Is(err, nodefile.ErrNoNode) {
 		return Settings{}, err
 	}
@@ -97,7 +100,7 @@ func (in Input) Read(dir string) (Settings, error) {
 		return Settings{}, fmt.Errorf("%s has the name %s, the address %s and the peers %s, which differ from those that were given: correct or remove that file",
 			filepath.Join(dir, nodefile.FileName), file.Name, file.Address, List(PeersOf(file)))
 	}
-	if len(s.Peers) > 1 {
+	if len(s.Peers) > 1 || in.SecretFile != "" {
 		if s.Secret, err = readSecret(in.SecretFile); err != nil {
 			return Settings{}, err
 		}
@@ -135,27 +138,36 @@ func (in Input) node() (s Settings, err error) {
 	return s, nil
 }
 
-// ParsePeers returns the control addresses in a list, sorted and each once.
+// ParsePeers returns the control addresses in a list, sorted.
 func ParsePeers(list []string) ([]netip.AddrPort, error) {
+	list = words(strings.Join(list, ","))
 	if len(list) == 0 || len(list) > maxPeers {
 		return nil, fmt.Errorf("there are %d peers: list the addresses of 1 to %d nodes, this one included, in --peers or PHAROS_PEERS", len(list), maxPeers)
 	}
 	var peers []netip.AddrPort
 	for _, text := range list {
-		peer, err := nodefile.ParseHostPort(nodefile.WithControlPort(strings.TrimSpace(text)))
-		if err != nil {
+		peer, err := nodefile.ParseHostPort(nodefile.WithControlPort(text))
+		if err != nil || peer.Addr().IsMulticast() || peer.Addr().Is6() && peer.Addr().IsLinkLocalUnicast() {
 			return nil, fmt.Errorf("the peer %q is invalid: it must be an IP address that the other nodes can reach, with an optional port", text)
+		}
+		if slices.Contains(peers, peer) { // A template that repeats the own address would make each machine a cluster.
+			return nil, fmt.Errorf("the peer %s is listed twice: list each node once", text)
 		}
 		peers = append(peers, peer)
 	}
 	slices.SortFunc(peers, netip.AddrPort.Compare)
-	return slices.Compact(peers), nil
+	return peers, nil
 }
 
 // PeersOf returns the peers of a valid node file, with the node itself.
 func PeersOf(file nodefile.Config) []netip.AddrPort {
-	peers, _ := ParsePeers(append(slices.Clone(file.Peers), file.Address))
-	return peers
+	var peers []netip.AddrPort
+	for _, address := range append([]string{file.Address}, file.Peers...) {
+		peer, _ := netip.ParseAddrPort(address)
+		peers = append(peers, peer)
+	}
+	slices.SortFunc(peers, netip.AddrPort.Compare)
+	return slices.Compact(peers)
 }
 
 // ownAddress returns the peer that has the given address or, without one, the peer whose address this machine has.

@@ -113,8 +113,9 @@ const (
 )
 
 const (
-	FileName = "pharos.yaml"
-	Off      = "off" // an access log, or metrics
+	FileName   = "pharos.yaml"
+	FormingDir = "forming" // exists while the node waits for its peers: see package formation
+	Off        = "off"     // an access log, or metrics
 )
 
 var nodeName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
@@ -276,6 +277,9 @@ func Load(dir string) (Config, error) {
 		if identity, err := security.Load(dir); err == nil {
 			return Config{}, &LostError{path, identity.Name()}
 		}
+	}
+	if _, none := os.Stat(filepath.Join(dir, FormingDir)); none == nil && errors.Is(err, fs.ErrNotExist) {
+		return Config{}, fmt.Errorf("%w yet: it waits for its peers to form a cluster; `systemctl status pharos` or the log of `pharos serve` says what is missing", ErrNoNode)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return Config{}, fmt.Errorf("%w: %s does not exist: run `pharos init` for a new cluster or `pharos join` for an existing one, or name the directory with --dir", ErrNoNode, path)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -44,7 +43,7 @@ func form(o *cli.Options, cmd *cobra.Command, in formation.Input) error {
 	} else if member {
 		return tellMember(o, cmd, in)
 	}
-	if !formation.Blank(o.Dir) && !formation.Decided(o.Dir) {
+	if !formation.Blank(o.Dir) && !formation.Committing(o.Dir) {
 		return fmt.Errorf("%s has the data of a node, but not its keys: restore them, or empty the directory and use \"pharos join\"", o.Dir)
 	}
 	s, warnings, err := formSettings(o, cmd, in)
@@ -73,8 +72,8 @@ func form(o *cli.Options, cmd *cobra.Command, in formation.Input) error {
 		}
 		o.NoteEvent(cmd, "init", "cluster "+view.ClusterID)
 		view.Running = held && awaitStart(cmd.Context(), view.Address)
-		if view.Running && !awaitVoters(o, cmd, view.Address, len(s.Peers)) {
-			view.Warnings = append(view.Warnings, `not all nodes run yet: see "pharos member list"`)
+		if view.Running && !awaitLeader(o, cmd, view.Address) {
+			view.Warnings = append(view.Warnings, "the cluster has no leader yet: start the other nodes")
 		}
 		if warning := views.QuorumWarningFor(len(s.Peers), len(s.Peers)); warning != "" {
 			view.Warnings = append(view.Warnings, warning)
@@ -101,16 +100,12 @@ func (v formView) tell(w io.Writer, dir string, held bool) {
 
 // formSettings reads and checks everything that can be checked without the peers.
 func formSettings(o *cli.Options, cmd *cobra.Command, in formation.Input) (s formation.Settings, warnings []string, err error) {
-	switch {
-	case !in.Forms():
-		s, err = formation.Stored(o.Dir, in)
-	case in.ConfigFile == "-":
+	piped := in.ConfigFile == "-"
+	if piped {
 		in.ConfigFile = ""
-		if s, err = in.Read(o.Dir); err == nil {
-			s.Document.File, s.Document.Text, err = cli.ReadDocument(cmd, "-")
-		}
-	default:
-		s, err = in.Read(o.Dir)
+	}
+	if s, err = in.Read(o.Dir); err == nil && piped {
+		s.Document.File, s.Document.Text, err = cli.ReadDocument(cmd, "-")
 	}
 	if err != nil || s.Document.Text == nil {
 		return s, nil, err
@@ -161,9 +156,9 @@ func tellMember(o *cli.Options, cmd *cobra.Command, in formation.Input) error {
 			return err
 		}
 	}
-	if known := formation.PeersOf(file); peers != nil && !slices.Equal(peers, known) {
-		return fmt.Errorf("%s is already a member of cluster %s, with the peers %s: nothing was changed; add or replace nodes with \"pharos join\", and then update peers in %s",
-			file.Name, view.ClusterID, formation.List(known), filepath.Join(o.Dir, nodefile.FileName))
+	if known := formation.PeersOf(file); peers != nil && !slices.Equal(peers, known) && !slices.Equal(peers, presentMembers(o, cmd)) {
+		return fmt.Errorf("%s is already a member of cluster %s, with the peers %s: nothing was changed; add or replace nodes with \"pharos join\"",
+			file.Name, view.ClusterID, formation.List(known))
 	}
 	if _, err := formation.Finish(o.Dir); err != nil {
 		return err
@@ -176,14 +171,26 @@ func tellMember(o *cli.Options, cmd *cobra.Command, in formation.Input) error {
 	})
 }
 
-// awaitVoters waits until all nodes of a new cluster vote, so that the next command of a script can rely on them.
-func awaitVoters(o *cli.Options, cmd *cobra.Command, address string, want int) bool {
+// presentMembers returns the addresses of the members, or nil if this machine's node does not answer.
+func presentMembers(o *cli.Options, cmd *cobra.Command) (members []netip.AddrPort) {
+	_ = cli.Call(o, cmd, (*client.Client).Status, &pharosv1.StatusRequest{}, func(status *pharosv1.StatusResponse) (err error) {
+		var addresses []string
+		for _, m := range status.GetMembers() {
+			addresses = append(addresses, m.GetControlAddress())
+		}
+		members, err = formation.ParsePeers(addresses)
+		return err
+	})
+	return members
+}
+
+// awaitLeader waits until a new cluster takes changes, so that the next command of a script can rely on it.
+func awaitLeader(o *cli.Options, cmd *cobra.Command, address string) bool {
 	return o.AskAt(cmd, address, 0, func(ctx context.Context, c *client.Client) error {
 		ctx, cancel := context.WithTimeout(ctx, startWait)
 		defer cancel()
 		for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-tick {
-			status, _ := c.Status(ctx, &pharosv1.StatusRequest{})
-			if len(slices.DeleteFunc(status.GetMembers(), func(m *pharosv1.Member) bool { return !m.GetVoter() })) >= want {
+			if status, _ := c.Status(ctx, &pharosv1.StatusRequest{}); status.GetLeader() != "" {
 				return nil
 			}
 		}

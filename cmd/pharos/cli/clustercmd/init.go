@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -97,8 +98,11 @@ starts the node automatically.`,
 			in.Name, in.Address, in.NodeAddresses = flags.name, flags.address, flags.own
 			in = in.Or(formation.Environment())
 			file, _ := nodefile.Load(o.Dir)
-			if len(in.Peers) > 0 || in.SecretFile != "" || file.SecretFile != "" || formation.Pending(o.Dir, formation.Input{}) {
+			if len(in.Peers) > 0 || in.SecretFile != "" || file.SecretFile != "" {
 				return form(o, cmd, in)
+			}
+			if formation.Unfinished(o.Dir) && formation.Blank(o.Dir) {
+				return fmt.Errorf("this node waits for its peers, which may have a cluster already: nothing was changed; use \"pharos init --peers\" or \"pharos join\"; for a cluster of its own, first run \"rm -r %s\"", filepath.Join(o.Dir, nodefile.FormingDir))
 			}
 			config, err := flags.config(cmd, home, o.Dir)
 			if err != nil {

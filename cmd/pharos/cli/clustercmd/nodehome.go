@@ -100,8 +100,8 @@ func hasAddress(control string) error {
 // vacant returns an error if dir already has a node, complete or not.
 func vacant(dir string) error {
 	const advice = "nothing was changed; start that node with \"pharos serve\", or use another --dir"
-	if formation.Decided(dir) {
-		return fmt.Errorf("%s has begun to form a cluster: nothing was changed; continue with \"pharos init\", or empty the directory", dir)
+	if formation.Committing(dir) {
+		return fmt.Errorf("%s is about to be a member of a new cluster: nothing was changed; repeat \"pharos init --peers\", or start \"pharos serve\"", dir)
 	}
 	file, err := nodefile.Load(dir)
 	switch {
@@ -129,9 +129,10 @@ const startWait = 20 * time.Second
 // holdPlace marks dir as the one whose node this process waits for, until release is called or the
 // process ends. The mark is a shared lock on the directory (flock(2)), so nothing stays on disk.
 func holdPlace(dir string) (release func()) {
+	_ = os.MkdirAll(dir, 0o700)
 	d, err := os.Open(dir)
 	if err != nil {
-		return func() {} // "init" will make it, and tell how to start the node
+		return func() {} // "init" reports the same error
 	}
 	_ = unix.Flock(int(d.Fd()), unix.LOCK_SH) // without it, "init" tells how to start the node as well
 	return func() { _ = d.Close() }
