@@ -327,7 +327,7 @@ func (l *Log) Extend(node string, lines []byte) error {
 	j := l.journals[node]
 	if j == nil {
 		if len(l.journals) >= maxJournals {
-			return fmt.Errorf("there are audit records of %d nodes already: delete the folders of nodes that no longer exist in %s, and restart this node", len(l.journals), filepath.Join(l.dir, journalsName))
+			return fmt.Errorf("there are audit records of %d nodes already: delete the directories of nodes that no longer exist in %s, and restart this node", len(l.journals), filepath.Join(l.dir, journalsName))
 		}
 		j = &journal{dir: filepath.Join(l.dir, journalsName, node)}
 		l.journals[node] = j

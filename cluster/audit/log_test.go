@@ -130,7 +130,7 @@ func TestADamagedRecordIsNamedAndTheOthersStay(t *testing.T) {
 		t.Errorf("the records are %v", got)
 	}
 	if !strings.Contains(page.Damage["n1"], filepath.Dir(path)) {
-		t.Errorf("the damage is %v, and does not name the folder", page.Damage)
+		t.Errorf("the damage is %v, and does not name the directory", page.Damage)
 	}
 }
 
@@ -146,7 +146,7 @@ func TestRecordsWaitForADiskThatFails(t *testing.T) {
 	l := open(dir, "n1")
 	l.Add(event(1))
 	if l.write() {
-		t.Fatal("the record was written into a folder that is a file")
+		t.Fatal("the record was written into a directory that is a file")
 	}
 	l.Settle() // returns at once
 	if l.Trouble()["n1"] == "" || len(all(l)) != 1 {

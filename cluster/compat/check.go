@@ -121,7 +121,7 @@ func (b *Builds) refuse(members []string, lacks func(vocab.Vocabulary) ([]string
 		remedies = append(remedies, "upgrade "+strings.Join(upgrade, ", ")+", then try again")
 	}
 	if len(down) > 0 {
-		remedies = append(remedies, "start "+strings.Join(down, ", ")+" with this build, or, if it is gone for good, use \"pharos member remove\"")
+		remedies = append(remedies, "start "+strings.Join(down, ", ")+" with this build, or, if it is gone permanently, use \"pharos member remove\"")
 	}
 	text := strings.Join(reasons, "; ") + "; nothing was changed"
 	if len(remedies) > 0 {

@@ -82,7 +82,7 @@ func (a ACME) Effective() ACME { return effective(&a) }
 func (cert Certificate) checkACME(c *Checker, path string) {
 	a := *cert.ACME
 	if !a.TermsAgreed && c.Sure(path+".terms_agreed") {
-		c.Add(path+".terms_agreed", "must be true: with it, you agree to the authority's terms of service")
+		c.Add(path+".terms_agreed", "must be true: with it, you agree to the CA's terms of service")
 	}
 	for i, domain := range a.Domains {
 		at := diag.Element(path+".domains", i)
@@ -90,14 +90,14 @@ func (cert Certificate) checkACME(c *Checker, path string) {
 			c.Add(at, "%s is already covered by *.%s, and certificate authorities refuse an order with both", diag.Quote(domain), rest)
 		}
 		if strings.HasPrefix(domain, "*.") && a.Challenge != ChallengeDNS && c.Sure(path+".challenge") {
-			c.Add(at, "%s is a wildcard, which authorities check by dns-01 only: write challenge: dns-01", diag.Quote(domain))
+			c.Add(at, "%s is a wildcard, which CAs check by dns-01 only: write challenge: dns-01", diag.Quote(domain))
 		}
 	}
 	if a.Challenge != ChallengeDNS && c.Sure(path+".challenge") {
 		c.Useless(path, a, "challenge dns-01 only", "dns")
 	}
 	if a.Account != nil {
-		checkEncodedSecret(c, path+".account.hmac", AccountPurpose(cert.Name), a.Account.HMAC, base64.RawURLEncoding, "base64url without = at its end, as the authority shows it")
+		checkEncodedSecret(c, path+".account.hmac", AccountPurpose(cert.Name), a.Account.HMAC, base64.RawURLEncoding, "base64url without = at its end, as the CA shows it")
 	}
 	if d := a.DNS; d != nil {
 		if d.Key != "" && d.Secret == "" && c.Sure(path+".dns.secret") {

@@ -91,7 +91,7 @@ func (cert Certificate) checkSource(c *Checker, path string) {
 	switch {
 	case cert.ACME != nil:
 		if chain || key {
-			c.Add(path+".acme", "cannot be used with chain and key: the cluster makes the key, and gets the certificate from the authority")
+			c.Add(path+".acme", "cannot be used with chain and key: the cluster makes the key, and gets the certificate from the CA")
 		}
 		cert.checkACME(c, path+".acme")
 		c.Useless(path, cert, "chain only", "ocsp")

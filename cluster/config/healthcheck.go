@@ -188,7 +188,7 @@ func (h HealthCheck) checkCommand(c *Checker, path string) {
 	}
 	c.Useless(path, h, "checks that connect to the server only", "tls")
 	if name := h.Command[0]; name == "" || strings.Contains(name, "/") || strings.Trim(name, ".") == "" {
-		c.Add(diag.Element(path+".command", 0), "is %s, must be the name of a program in the folder that check_commands of the node file names", diag.Quote(name))
+		c.Add(diag.Element(path+".command", 0), "is %s, must be the name of a program in the directory that check_commands of the node file names", diag.Quote(name))
 	}
 	for i, text := range h.Command {
 		if strings.ContainsRune(text, 0) {

@@ -126,7 +126,7 @@ func TestMapKeys(t *testing.T) {
 		t.Errorf("the passwords are %q and %q", string(sealed.Neighbors[0].Password), string(sealed.Neighbors[1].Password))
 	}
 	if a := sealed.Certificates[2].ACME; a.Account.HMAC != credential.SealedPrefix+"b25l" || a.DNS.Secret != credential.SealedPrefix+"b25l" {
-		t.Errorf("the secrets for the authority are %q and %q", string(a.Account.HMAC), string(a.DNS.Secret))
+		t.Errorf("the secrets for the CA are %q and %q", string(a.Account.HMAC), string(a.DNS.Secret))
 	}
 	if sealed.Registry.Postgres != credential.SealedPrefix+"b25l" {
 		t.Errorf("the registry's database is %q", string(sealed.Registry.Postgres))

@@ -16,7 +16,7 @@ import (
 // list has the old secret and the new one. The first is the one that this node uses.
 type common struct {
 	clusterID   string
-	ca          *x509.Certificate   // the authority that signs certificates of nodes
+	ca          *x509.Certificate   // the CA that signs certificates of nodes
 	authorities []*x509.Certificate // all that are trusted, the newest last
 	sealedCA    [][]byte            // their keys
 	clusterKeys [][]byte
@@ -28,7 +28,7 @@ type common struct {
 type nodeFiles struct {
 	common
 	nodeCert *x509.Certificate
-	issuer   *x509.Certificate // the authority that has signed nodeCert
+	issuer   *x509.Certificate // the CA that has signed nodeCert
 	nodeKey  crypto.Signer
 	name     string
 }

@@ -272,7 +272,7 @@ func TestRenewIfDue(t *testing.T) {
 		})
 	}
 	if _, _, err := RenewIfDue(t.TempDir(), time.Now()); err == nil {
-		t.Error("a folder without a node was renewed")
+		t.Error("a directory without a node was renewed")
 	}
 }
 

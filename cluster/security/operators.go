@@ -35,7 +35,7 @@ func operatorPath(dir string, cert *x509.Certificate, suffix string) string {
 func keepOperator(dir string, cert *x509.Certificate, suffix string) error {
 	folder := filepath.Join(Path(dir), operatorsDir)
 	if err := os.MkdirAll(folder, 0o700); err != nil {
-		return fmt.Errorf("make the folder of the operators' certificates: %w", err)
+		return fmt.Errorf("make the directory of the operators' certificates: %w", err)
 	}
 	path := operatorPath(dir, cert, suffix)
 	for _, saved := range []string{path, operatorPath(dir, cert, issuedHere)} {

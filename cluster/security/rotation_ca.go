@@ -25,7 +25,7 @@ func readAuthorities(dir string) (certs []*x509.Certificate, sealed [][]byte, er
 		return nil, nil, nil
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("read the authorities of a rotation: %w", err)
+		return nil, nil, fmt.Errorf("read the CAs of a rotation: %w", err)
 	}
 	for len(bytes.TrimSpace(rest)) > 0 {
 		block, next := pem.Decode(rest)

@@ -72,5 +72,5 @@ func remedy(file string) string {
 		dir = file[:i]
 	}
 	return fmt.Sprintf("run \"pharos recover --dir %s\" on this machine: the node then copies the data from the other members; "+
-		"if there are none, or the majority is lost for good, run \"pharos recover --dir %s --alone\"", dir, dir)
+		"if there are none, or the majority is lost permanently, run \"pharos recover --dir %s --alone\"", dir, dir)
 }

@@ -147,7 +147,7 @@ func TestADamagedBackupIsNotVerified(t *testing.T) {
 		{"of a later format", with("backup.json", []byte(`{"format": 1000}`)), "use a newer version"},
 		{"without the state", with("state.gz", nil), "read the state"},
 		{"with half of the state", with("state.gz", state[:len(state)/2]), "read the state"},
-		{"without the authority's key", with("security/ca.key", nil), "ca.key"},
+		{"without the CA's key", with("security/ca.key", nil), "ca.key"},
 		{"with the key of another cluster", with("security/cluster.key", another["security/cluster.key"]), "cannot be restored"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

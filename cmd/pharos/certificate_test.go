@@ -15,7 +15,7 @@ func certificates() []*pharosv1.CertificateStatus {
 	ends := timestamppb.New(dawn.AsTime().Add(90 * 24 * time.Hour))
 	return []*pharosv1.CertificateStatus{
 		{Name: "api", Source: "acme", Names: []string{"api.example.com"}, Ends: ends, Renews: timestamppb.New(dawn.AsTime().Add(60 * 24 * time.Hour))},
-		{Name: "new", Source: "acme", Names: []string{"new.example.com"}, Trouble: "the authority says: no such name (dns); the next attempt is at 2026-11-24T09:00:00Z; to retry now, run \"pharos certificate renew new\""},
+		{Name: "new", Source: "acme", Names: []string{"new.example.com"}, Trouble: "the CA says: no such name (dns); the next attempt is at 2026-11-24T09:00:00Z; to retry now, run \"pharos certificate renew new\""},
 		{Name: "own", Source: "document", Names: []string{"a.example.com", "*.b.example.com"}, Ends: ends},
 	}
 }

@@ -26,7 +26,7 @@ func profiled(dir string, stderr io.Writer, run func() int) int {
 		err = pprof.StartCPUProfile(file)
 	}
 	if err != nil {
-		_, _ = fmt.Fprintf(stderr, "pharos: cannot write a CPU profile: %v: set %s to a folder that you may write to, or unset it\n", err, profileVariable)
+		_, _ = fmt.Fprintf(stderr, "pharos: cannot write a CPU profile: %v: set %s to a directory that you may write to, or unset it\n", err, profileVariable)
 		return cli.ExitUsage
 	}
 	defer pprof.StopCPUProfile()

@@ -271,7 +271,7 @@ func TestAClusterBeginsAnewWithOneNode(t *testing.T) {
 	nodes[1].await(t, "a cluster of two", func(v views.Status) bool { return voters(2)(v) && v.AppliedVersion == 2 })
 }
 
-// Two of three nodes are lost for good. The third one serves on, and takes changes again. A lost node that
+// Two of three nodes are lost permanently. The third one serves on, and takes changes again. A lost node that
 // returns is told so, and cannot vote.
 func TestTheLastOfThreeGoesOnAlone(t *testing.T) {
 	nodes := runs(t, 3)

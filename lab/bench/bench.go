@@ -22,7 +22,7 @@ type Options struct {
 	Duration time.Duration  // length of a turn. Default 1 s
 	Pharos   string         // this program
 	Beside   string         // another build of Pharos, in place of HAProxy and nginx; empty: none
-	Peers    string         // folder into which another release of HAProxy and nginx was unpacked; empty: use those of this machine
+	Peers    string         // directory into which another release of HAProxy and nginx was unpacked; empty: use those of this machine
 	Engine   string         // engine of Pharos, as in the node file; empty: its default
 	// Interleave alternates the loads many times in each round. This gives precise ratios, but no latencies.
 	Interleave bool

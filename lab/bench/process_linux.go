@@ -20,7 +20,7 @@ import (
 	"github.com/pharos-lb/pharos/lab/peers"
 )
 
-// box is the place of a benchmark, with a folder, a network and the processes in it.
+// box is the place of a benchmark, with a directory, a network and the processes in it.
 type box struct {
 	o     Options
 	dir   string
@@ -79,7 +79,7 @@ func (b *box) close() {
 	_ = os.RemoveAll(b.dir)
 }
 
-// file writes a file into the box's folder, and returns its path.
+// file writes a file into the box's directory, and returns its path.
 func (b *box) file(name, text string) (string, error) {
 	path := filepath.Join(b.dir, name)
 	return path, os.WriteFile(path, []byte(text), 0o600)
@@ -97,7 +97,7 @@ func (b *box) start(name, cores, program string, args ...string) (*Process, erro
 	return Start(b.dir, name, append([]string{"taskset", "-c", cores, program}, args...)...)
 }
 
-// Start starts a program, with its output in a file with this name in a folder.
+// Start starts a program, with its output in a file with this name in a directory.
 func Start(dir, name string, argv ...string) (*Process, error) {
 	log, err := os.Create(filepath.Join(dir, name+".log"))
 	if err != nil {

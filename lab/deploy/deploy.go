@@ -38,9 +38,9 @@ type Lab interface {
 	Command(ctx context.Context, machine string, argv ...string) *exec.Cmd
 	// Start starts "pharos serve" on the node.
 	Start(ctx context.Context, node string) error
-	// NodeDir returns the folder of a node's data, as the node's own commands see it.
+	// NodeDir returns the directory of a node's data, as the node's own commands see it.
 	NodeDir(node string) string
-	// HostDir returns the folder on this machine that has this data, also while the node does
+	// HostDir returns the directory on this machine that has this data, also while the node does
 	// not run. It is empty if the data is in a container.
 	HostDir(node string) string
 	Processes() ([]netns.Process, error)

@@ -21,7 +21,7 @@ import (
 	"github.com/pharos-lb/pharos/lab/topo"
 )
 
-// TestMain lets this binary stand in for pharos: a cluster that is a folder.
+// TestMain lets this binary stand in for pharos: a cluster that is a directory.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") {
 		if err := standIn(os.Args[1], os.Args[2:]); err != nil {
@@ -45,7 +45,7 @@ func standIn(command string, args []string) error {
 	if dir == "" {
 		dir = os.Getenv("PHAROS_DIR")
 	}
-	cluster := filepath.Dir(dir) // the folder of all nodes' folders
+	cluster := filepath.Dir(dir) // the directory of all nodes' directories
 	newToken := func() error {
 		token := "token" + strconv.Itoa(os.Getpid())
 		fmt.Printf("Join with:\n  pharos join %s:7443 --token %s --name NAME --address HOST\n", "10.0.1.2", token)

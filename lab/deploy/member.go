@@ -115,7 +115,7 @@ func (d *deployment) rejoin(ctx context.Context, n netns.Node) error {
 	return d.start(ctx, n)
 }
 
-// empty deletes everything in a folder, but not the folder itself, which may be a mounted
+// empty deletes everything in a directory, but not the directory itself, which may be a mounted
 // disk.
 func empty(dir string) error {
 	entries, err := os.ReadDir(dir)

@@ -12,7 +12,7 @@ import (
 	"github.com/pharos-lb/pharos/lab/topo"
 )
 
-// files returns the folder with the topology and the files that it names.
+// files returns the directory with the topology and the files that it names.
 func (l *Lab) files() string { return filepath.Join(l.Dir(), "topology") }
 
 // deployed returns the path of the topology file for containerlab.

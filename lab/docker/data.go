@@ -10,7 +10,7 @@ import (
 
 const dataDir = "/var/lib/pharos" // in each container
 
-// dataBind returns the bind by which a node's data is in a folder of the lab. So the data can
+// dataBind returns the bind by which a node's data is in a directory of the lab. So the data can
 // be reached while the container does not run, and can be on a separate disk.
 func (l *Lab) dataBind(machine string) topo.Bind {
 	return topo.Bind{Source: filepath.Join(l.Dir(), "nodes", machine), Target: dataDir}
@@ -29,10 +29,10 @@ func (l *Lab) withHostDirs(b *topo.Bundle) (*topo.Bundle, error) {
 	return b.WithBinds(binds)
 }
 
-// NodeDir returns the folder of a node's data in its container.
+// NodeDir returns the directory of a node's data in its container.
 func (l *Lab) NodeDir(string) string { return dataDir }
 
-// HostDir returns the folder on this machine that has a node's data. It is empty if the
+// HostDir returns the directory on this machine that has a node's data. It is empty if the
 // topology puts the data somewhere else.
 func (l *Lab) HostDir(machine string) string {
 	bind := l.dataBind(machine)

@@ -101,7 +101,7 @@ func release(ctx context.Context, lab string) error {
 	if err := os.RemoveAll(labDir(lab)); err != nil {
 		return fmt.Errorf("remove the files of lab %s: %w", lab, err)
 	}
-	_ = os.Remove(stateRoot) // this only removes an empty folder
+	_ = os.Remove(stateRoot) // this only removes an empty directory
 	return nil
 }
 

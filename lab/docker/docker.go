@@ -35,7 +35,7 @@ const (
 )
 
 const (
-	stateRoot = "/run/pharos-lab-containers" // one folder for each lab
+	stateRoot = "/run/pharos-lab-containers" // one directory for each lab
 	netnsRoot = "/run/netns"
 )
 
@@ -45,7 +45,7 @@ type state struct {
 	Driver    Driver         `json:"driver"`
 	Up        bool           `json:"up"`       // the lab is complete
 	Host      string         `json:"host"`     // DOCKER_HOST; empty: the default engine
-	Topology  string         `json:"topology"` // file name in the lab's topology folder
+	Topology  string         `json:"topology"` // file name in the lab's topology directory
 	Variables topo.Variables `json:"variables,omitempty"`
 	Bridges   []string       `json:"bridges,omitempty"` // this machine's bridges for containerlab
 }
@@ -109,7 +109,7 @@ func (l *Lab) write() error {
 	return os.WriteFile(filepath.Join(l.Dir(), "state.json"), append(data, '\n'), 0o600)
 }
 
-// Dir returns the lab's folder on this machine, with its topology and the nodes' data. It is
+// Dir returns the lab's directory on this machine, with its topology and the nodes' data. It is
 // removed with the lab.
 func (l *Lab) Dir() string { return labDir(l.Name()) }
 

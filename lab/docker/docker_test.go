@@ -61,7 +61,7 @@ func TestContainersAreAsTheTopologySays(t *testing.T) {
 	}
 }
 
-// A container's end must not take a node's data out of reach, nor a drill a folder that is
+// A container's end must not take a node's data out of reach, nor a drill a directory that is
 // the user's.
 func TestNodesKeepTheirDataInTheLabsFolder(t *testing.T) {
 	const folder = "/run/pharos-lab-containers/x/nodes/n1"
@@ -74,7 +74,7 @@ func TestNodesKeepTheirDataInTheLabsFolder(t *testing.T) {
 		t.Errorf("n1 has its data in %q", got)
 	}
 	if dirs := l.hostDirs(); len(dirs) != 3 {
-		t.Errorf("folders for %v", dirs)
+		t.Errorf("directories for %v", dirs)
 	}
 
 	const own = `name: own

@@ -98,7 +98,7 @@ func (l *Lab) make(ctx context.Context, c Config) error {
 		err = os.MkdirAll(files, 0o755) // Another lab has just gone down, and has removed the empty stateRoot.
 	}
 	if err != nil {
-		return fmt.Errorf("make the folder of lab %s: %w", c.Name, err)
+		return fmt.Errorf("make the directory of lab %s: %w", c.Name, err)
 	}
 	if err := c.Bundle.CopyTo(files); err != nil {
 		return err
@@ -108,7 +108,7 @@ func (l *Lab) make(ctx context.Context, c Config) error {
 	}
 	for _, dir := range l.hostDirs() {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return fmt.Errorf("make a folder for a node's data: %w", err)
+			return fmt.Errorf("make a directory for a node's data: %w", err)
 		}
 		if err := netns.MountDisk(ctx, dir, c.DiskBytes); err != nil {
 			return fmt.Errorf("lab %s: %w", l.Name(), err)

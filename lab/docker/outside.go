@@ -59,7 +59,7 @@ func (o *Outside) Command(ctx context.Context, machine string, argv ...string) *
 	return cmd
 }
 
-// NodeDir returns the folder of a node's data, as this machine's programs see it. It is empty
+// NodeDir returns the directory of a node's data, as this machine's programs see it. It is empty
 // if the data is in a container that does not run.
 func (o *Outside) NodeDir(machine string) string {
 	dir, _ := o.nodeDir(context.Background(), machine) // commands on that machine report the reason

@@ -39,8 +39,8 @@ func (n *names) ServeDNS(w dns.ResponseWriter, question *dns.Msg) {
 	_ = w.WriteMsg(answer)
 }
 
-// TestCertificatesOutliveTheLeader: the node that has ordered a certificate dies while the authority checks the
-// domain. The others answer the authority, fetch the certificate and serve it, and renew it when the authority says.
+// TestCertificatesOutliveTheLeader: the node that has ordered a certificate dies while the CA checks the
+// domain. The others answer the CA, fetch the certificate and serve it, and renew it when the CA says.
 func TestCertificatesOutliveTheLeader(t *testing.T) {
 	tight(t)
 	s := bringUp(t, "acme", "--topology", withPatientBFD(t))
@@ -72,9 +72,9 @@ listeners:
 	s.apply(document)
 
 	select {
-	case <-asked: // the authority checks a domain
+	case <-asked: // the CA checks a domain
 	case <-time.After(patience):
-		t.Fatalf("the authority checks no domain:\n%s", s.must("n1", "pharos", "status"))
+		t.Fatalf("the CA checks no domain:\n%s", s.must("n1", "pharos", "status"))
 	}
 	leader := s.leader("n1")
 	left := "n1"

@@ -199,7 +199,7 @@ func busyTime() time.Duration {
 // that have ended. The column "nice" of /proc/stat would leave out their time in the kernel.
 func timeOfLowPriority() (sum time.Duration) {
 	own, _ := unix.Getpriority(unix.PRIO_PROCESS, 0) // The system call returns 20 minus the nice value.
-	processes, _ := filepath.Glob("/proc/[0-9]*")    // With "/stat" in the pattern, Glob would list each of these folders.
+	processes, _ := filepath.Glob("/proc/[0-9]*")    // With "/stat" in the pattern, Glob would list each of these directories.
 	for _, process := range processes {
 		text, _ := os.ReadFile(process + "/stat") // The process may have ended.
 		if nice, worked := niceAndTime(text); nice >= 20-own+10 {

@@ -12,7 +12,7 @@ import (
 )
 
 // torByFRR has the lab's router run FRR as a real one does, by FRR's own script, and gives
-// a folder with a systemctl that does what systemd would. Without BFD, which is not what
+// a directory with a systemctl that does what systemd would. Without BFD, which is not what
 // is tried, sessions stay on a busy machine.
 func (s *testbed) torByFRR() (shims string) {
 	s.t.Helper()
@@ -72,7 +72,7 @@ exec '%s' "$*"
 	return r
 }
 
-// dirs returns the folders that drills have created on the router through this connection.
+// dirs returns the directories that drills have created on the router through this connection.
 func (r remote) dirs() []string {
 	log, _ := os.ReadFile(r.log)
 	return regexp.MustCompile(`/run/pharos-drill\.\w+`).FindAllString(string(log), -1)

@@ -37,7 +37,7 @@ const (
 	pollEvery  = 50 * time.Millisecond
 )
 
-// startDockerEngine starts an engine that stores all its data in dir, which must be an empty folder. The
+// startDockerEngine starts an engine that stores all its data in dir, which must be an empty directory. The
 // error is an *UnavailableError if no engine can run on this machine.
 func startDockerEngine(ctx context.Context, dir string) (*dockerEngine, error) {
 	for _, program := range []string{"dockerd", "docker", "iptables", "ip", "nsenter"} {
@@ -113,7 +113,7 @@ func (e *dockerEngine) lastWords() string {
 }
 
 // Stop ends the engine with its containers, and waits for that. The caller must remove the
-// folder with its data.
+// directory with its data.
 func (e *dockerEngine) Stop() error {
 	_ = e.daemon.Process.Signal(syscall.SIGTERM) // an error: the daemon has ended
 	select {
@@ -123,7 +123,7 @@ func (e *dockerEngine) Stop() error {
 		_ = syscall.Kill(-e.daemon.Process.Pid, syscall.SIGKILL)
 		<-e.ended
 	}
-	// dockerd mounts this folder on itself, and does not always undo that. An error means that it has.
+	// dockerd mounts this directory on itself, and does not always undo that. An error means that it has.
 	_ = syscall.Unmount(filepath.Join(e.dir, "data"), syscall.MNT_DETACH)
 	return e.forget()
 }

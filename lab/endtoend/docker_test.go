@@ -256,7 +256,7 @@ func withoutBFD(t *testing.T) string {
 
 // planned are the drills that show more without BFD: the death of a process, which its
 // container's network outlives, and those in which nothing may fail, and that need a node's
-// data. It is to be there after the container's end, to fill its disk, and to be gone for good.
+// data. It is to be there after the container's end, to fill its disk, and to be gone permanently.
 func (d *containers) planned() {
 	d.keepsData("n1")
 	for _, row := range []drillRow{

@@ -27,7 +27,7 @@ import (
 // takes, so that only a thing that never happens runs into it.
 const patience = 60 * time.Second
 
-// TestMain gives the binary a folder of the tests' own for the drills that it
+// TestMain gives the binary a directory of the tests' own for the drills that it
 // keeps: none goes to a home. A binary with the race detector ends at a race.
 func TestMain(m *testing.M) {
 	if os.Getenv(envWatchesPauses) != "" {
@@ -47,7 +47,7 @@ func TestMain(m *testing.M) {
 	}
 	debug.SetGCPercent(800) // The heap is small, and the clients of the tests under load make much garbage.
 	code := m.Run()
-	_ = os.RemoveAll(state) // it is in the temporary folder
+	_ = os.RemoveAll(state) // it is in the temporary directory
 	os.Exit(code)
 }
 

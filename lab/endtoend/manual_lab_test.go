@@ -34,7 +34,7 @@ exec pharos "$@"
 `, onABusyMachine, withAGap, withoutAGap, invalid)
 
 // TestTheManualsLabs brings up the labs that the manual shows, and runs their drills. The program is a copy in a
-// folder without the source, as "go install" leaves it.
+// directory without the source, as "go install" leaves it.
 func TestTheManualsLabs(t *testing.T) {
 	sandboxed(t, func() {
 		r := newReader(&testbed{t: t}, openManual(t))
@@ -52,7 +52,7 @@ func TestTheManualsLabs(t *testing.T) {
 			if routerFrom() == "" {
 				r.command("bin/pharos lab up")
 				r.command("bin/pharos drill run")
-				r.t.Skip("PHAROS_ROUTER_FROM names no folder with another release")
+				r.t.Skip("PHAROS_ROUTER_FROM names no directory with another release")
 			}
 			if err := os.Symlink(routerFrom(), filepath.Join(r.home, "bin/router-unstable")); err != nil {
 				r.t.Fatal(err)

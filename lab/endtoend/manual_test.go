@@ -41,7 +41,7 @@ func TestTheManualsRouters(t *testing.T) {
 			var flags []string
 			if tt.another {
 				if routerFrom() == "" {
-					t.Skip("PHAROS_ROUTER_FROM names no folder with another release")
+					t.Skip("PHAROS_ROUTER_FROM names no directory with another release")
 				}
 				flags = []string{"--router-from", routerFrom()}
 			}

@@ -27,7 +27,7 @@ const (
 	brokenVersion = "1.2.0" // does not start
 )
 
-// makePackages makes all versions of the package in both formats, and returns their folder. That keeps two processors
+// makePackages makes all versions of the package in both formats, and returns their directory. That keeps two processors
 // busy, so it is done before the lab is up.
 func makePackages(t *testing.T, binary string) (dir string) {
 	t.Helper()
@@ -85,7 +85,7 @@ func (m *machine) install(file string) string {
 // aptSettings keep apt from the archives and from the hooks of other packages, and have it ask nothing.
 const aptSettings = `Dir::Etc::SourceList "/dev/null"; Dir::Etc::SourceParts "/dev/null"; Dir::Etc::Parts "/dev/null"; APT::Get::Assume-Yes "true";`
 
-// enter runs a command of a page of the manual in the folder of the packages, and returns what was said.
+// enter runs a command of a page of the manual in the directory of the packages, and returns what was said.
 func (m *machine) enter(page, words string) string {
 	m.t.Helper()
 	version := firstVersion

@@ -18,7 +18,7 @@ type reader struct {
 	*testbed
 	manual *manual
 	page   string // the one that is open
-	home   string // the folder in which commands run, on all machines
+	home   string // the directory in which commands run, on all machines
 }
 
 // outside is the place of commands that run on no machine of the lab.
@@ -123,7 +123,7 @@ func (r *reader) answer(machine, words string, typed ...string) string {
 	return r.does(machine, "script --quiet --return --command 'sh asks.sh' /dev/null <typed")
 }
 
-// put writes a file, which may be a program. A relative name is one in the reader's folder.
+// put writes a file, which may be a program. A relative name is one in the reader's directory.
 func (r *reader) put(name, text string) {
 	r.t.Helper()
 	if !filepath.IsAbs(name) {

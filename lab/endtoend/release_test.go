@@ -82,7 +82,7 @@ func buildIn(t *testing.T, source string, flags ...string) (binary string) {
 	return binary
 }
 
-// repository is the folder of this module.
+// repository is the directory of this module.
 func repository(t *testing.T) string {
 	t.Helper()
 	mod, err := exec.Command("go", "env", "GOMOD").Output()

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestRotationsUnderLoad: not one request through the router fails while the cluster's authority and keys
+// TestRotationsUnderLoad: not one request through the router fails while the cluster's CA and keys
 // are replaced, the router's routes and BFD sessions do not change, and no node takes another for dead.
 func TestRotationsUnderLoad(t *testing.T) {
 	heavy(t)

@@ -150,7 +150,7 @@ func (m *machine) getsItsAddressLate(a ann, address, router string) {
 type machine struct {
 	*testbed
 	node     string
-	packages string // the folder that it has as /srv/packages
+	packages string // the directory that it has as /srv/packages
 	pid      int    // of systemd
 	manual   *manual
 }

@@ -263,7 +263,7 @@ func entry(title string) string {
 	return fmt.Sprintf(`self::li and header/b="%[1]s" and not(preceding-sibling::li[header/b="%[1]s"])`, title)
 }
 
-// pictured saves what the visitor sees, on a phone and on a desk, if the environment names a folder for that. The manual's
+// pictured saves what the visitor sees, on a phone and on a desk, if the environment names a directory for that. The manual's
 // pictures are made so.
 func (v visitor) pictured(name string) {
 	v.t.Helper()

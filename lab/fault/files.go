@@ -25,7 +25,7 @@ func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\'
 // expire, by which other members identify it. The script replaces the certificate by one that
 // is valid for a second. To prevent its renewal, it creates a directory that the node looks
 // for. It also ends the connections of the control port, since existing ones would go on.
-// When the folder is removed, the node renews the certificate by itself.
+// When the directory is removed, the node renews the certificate by itself.
 func ExpiredCertificate(binary, dir string, control uint16) Script {
 	dir = strings.TrimSuffix(dir, "/")
 	return Script{
@@ -46,5 +46,5 @@ func AllowRenewal(dir string) string {
 [ ! -d "$d/node.crt.new" ] || rm -r "$d/node.crt.new"`
 }
 
-// securityOf returns a line of a script that sets $d to the folder of a node's certificate.
+// securityOf returns a line of a script that sets $d to the directory of a node's certificate.
 func securityOf(dir string) string { return "d=" + quote(dir+"/security") + "\n" }

@@ -50,7 +50,7 @@ func OutOfMemory(pid int, taken bool) (Script, error) {
 // memoryGroup is the control group of a process that limits its memory.
 type memoryGroup struct {
 	home    string // its directory
-	parent  string // folder in which a group for a drill can be created
+	parent  string // directory in which a group for a drill can be created
 	unified bool   // version 2
 }
 
@@ -86,7 +86,7 @@ func findMemoryGroup(mounts, groups string) (memoryGroup, error) {
 	return g, nil
 }
 
-// groupDir returns the folder where the group with a path is mounted. It is empty if there is
+// groupDir returns the directory where the group with a path is mounted. It is empty if there is
 // none.
 func groupDir(mounts, kind, option, path string) string {
 	for line := range strings.Lines(mounts) {

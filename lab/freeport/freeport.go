@@ -1,4 +1,4 @@
-// Package freeport provides free ports for tests in all folders that open a port later, or
+// Package freeport provides free ports for tests in all directories that open a port later, or
 // open it again. A port that the kernel has chosen is not reserved once it is closed.
 package freeport
 

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	frrDaemons = "/usr/lib/frr" // folder of the daemons in Debian's package
+	frrDaemons = "/usr/lib/frr" // directory of the daemons in Debian's package
 	frrConfig  = "/etc/frr"
 	frrRun     = "/run/frr"
 	// frrManagement is the daemon that manages the configuration of other daemons, since FRR

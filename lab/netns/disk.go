@@ -23,7 +23,7 @@ func CheckDisk(size uint64) error {
 	return nil
 }
 
-// MountDisk mounts a separate disk in memory on the folder of a node's data. Drills can fill
+// MountDisk mounts a separate disk in memory on the directory of a node's data. Drills can fill
 // it without filling this machine's disk. If the size is 0, MountDisk does nothing.
 func MountDisk(ctx context.Context, dir string, size uint64) error {
 	if size == 0 {
@@ -50,7 +50,7 @@ func UnmountDisk(dir string) error {
 	return nil
 }
 
-// OnOtherDisks reports whether two folders are on different disks.
+// OnOtherDisks reports whether two directories are on different disks.
 func OnOtherDisks(a, b string) bool {
 	var one, other syscall.Stat_t
 	return syscall.Stat(a, &one) == nil && syscall.Stat(b, &other) == nil && one.Dev != other.Dev

@@ -64,7 +64,7 @@ func load(s *state) (*Lab, error) {
 	return &Lab{Plan: plan, state: s}, nil
 }
 
-// Dir returns the lab's folder, with its topology, its logs and the nodes' data. It is
+// Dir returns the lab's directory, with its topology, its logs and the nodes' data. It is
 // removed with the lab.
 func (l *Lab) Dir() string { return labDir(l.state.Name) }
 
@@ -81,10 +81,10 @@ func (l *Lab) NetnsPath(node string) string {
 	return filepath.Join(netnsRoot, namespaceName(l.state.Name, node))
 }
 
-// NodeDir returns the folder of a node's data, which is PHAROS_DIR for its processes.
+// NodeDir returns the directory of a node's data, which is PHAROS_DIR for its processes.
 func (l *Lab) NodeDir(node string) string { return filepath.Join(l.Dir(), "nodes", node) }
 
-// HostDir returns the same folder as NodeDir, since a namespace has this machine's files.
+// HostDir returns the same directory as NodeDir, since a namespace has this machine's files.
 func (l *Lab) HostDir(node string) string { return l.NodeDir(node) }
 
 // LogFile returns the file with the output of one of a node's processes.

@@ -57,7 +57,7 @@ func TestTheLastLabRemovesASharedMountPoint(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := os.Stat(own); err != nil {
-		t.Errorf("a lab has removed a folder that no lab created: %v", err)
+		t.Errorf("a lab has removed a directory that no lab created: %v", err)
 	}
 }
 

@@ -15,21 +15,21 @@ import (
 
 // planMounts returns the mounts by which a node sees the files that its topology binds. A
 // bind mount needs an existing target. If a target does not exist on this machine, or cannot
-// be seen, the lab first mounts a folder of its own over the target's folder. That folder has
-// an empty placeholder for each target. Relative sources are relative to the folder sources.
-// dir is the node's folder.
+// be seen, the lab first mounts a directory of its own over the target's directory. That directory has
+// an empty placeholder for each target. Relative sources are relative to the directory sources.
+// dir is the node's directory.
 func planMounts(binds []topo.Bind, sources, dir string) ([]mount, error) {
-	var over []string // folders that are replaced by one of the lab
+	var over []string // directories that are replaced by one of the lab
 	for _, b := range binds {
 		parent := filepath.Dir(b.Target)
 		if _, err := os.Stat(b.Target); err == nil || slices.Contains(over, parent) {
 			continue
 		}
 		if info, err := os.Stat(parent); err != nil || !info.IsDir() {
-			return nil, fmt.Errorf("bind to %s: there is no folder %s on this machine", b.Target, parent)
+			return nil, fmt.Errorf("bind to %s: there is no directory %s on this machine", b.Target, parent)
 		}
 		if strings.Count(parent, "/") < 2 {
-			return nil, fmt.Errorf("bind to %s: the file does not exist on this machine, and mounting a folder over %s would hide system files", b.Target, parent)
+			return nil, fmt.Errorf("bind to %s: the file does not exist on this machine, and mounting a directory over %s would hide system files", b.Target, parent)
 		}
 		over = append(over, parent)
 	}
@@ -60,7 +60,7 @@ func planMounts(binds []topo.Bind, sources, dir string) ([]mount, error) {
 	return mounts, nil
 }
 
-// standIn creates an empty file or folder as the target of a mount.
+// standIn creates an empty file or directory as the target of a mount.
 func standIn(target string, folder bool) error {
 	if folder {
 		return os.MkdirAll(target, 0o755)
@@ -90,20 +90,20 @@ func (s *state) writeFstabs() error {
 	return nil
 }
 
-// A router's sockets are in a folder such as /run/frr, over which each lab mounts one of its own. If this machine lacks that
-// folder, the first lab creates it, and the last one that uses it removes it. Each lab lists such folders in its own
+// A router's sockets are in a directory such as /run/frr, over which each lab mounts one of its own. If this machine lacks that
+// directory, the first lab creates it, and the last one that uses it removes it. Each lab lists such directories in its own
 // state. No lab writes the state of another one, which may be coming up or going down at that moment.
 
-// useMountPoint makes sure that a folder exists until the lab is removed. The caller has the lab's lock.
+// useMountPoint makes sure that a directory exists until the lab is removed. The caller has the lab's lock.
 func (s *state) useMountPoint(dir string) error {
 	if slices.Contains(s.MadeDirs, dir) {
 		return nil
 	}
 	return s.withOthersMountPoints(func(used []string) error {
 		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) && !slices.Contains(used, dir) {
-			return nil // The folder belongs to this machine.
+			return nil // The directory belongs to this machine.
 		}
-		// Record the folder before it is created, so that it can be removed after a crash.
+		// Record the directory before it is created, so that it can be removed after a crash.
 		s.MadeDirs = append(s.MadeDirs, dir)
 		if err := s.write(); err != nil {
 			return err

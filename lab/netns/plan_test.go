@@ -71,8 +71,8 @@ func TestPlanMounts(t *testing.T) {
 			[]mount{{Source: filepath.Join(dir, "mnt", host), Target: host}, {Source: a, Target: there}, {Source: b, Target: gone}},
 			"",
 		},
-		{"a folder that is not there", []topo.Bind{{Source: "a", Target: filepath.Join(host, "no", "file")}}, nil, "there is no folder"},
-		{"a new file in a folder of the system", []topo.Bind{{Source: "a", Target: "/etc/no-such-file"}}, nil, "would hide system files"},
+		{"a directory that is not there", []topo.Bind{{Source: "a", Target: filepath.Join(host, "no", "file")}}, nil, "there is no directory"},
+		{"a new file in a directory of the system", []topo.Bind{{Source: "a", Target: "/etc/no-such-file"}}, nil, "would hide system files"},
 		{"a source that is not there", []topo.Bind{{Source: "c", Target: there}}, nil, "no such file"},
 	}
 	for _, tt := range tests {
@@ -177,7 +177,7 @@ func TestARouterFromAFolderHasToBeThere(t *testing.T) {
 			t.Errorf("error %v, want %q in it", err, words)
 		}
 	}
-	refused("anycast", "there is no usr/bin/vtysh in that folder: name the folder that has the unpacked package frr")
+	refused("anycast", "there is no usr/bin/vtysh in that directory: name the directory that has the unpacked package frr")
 	unpack("usr/bin/vtysh", "usr/lib/frr/zebra", "usr/lib/frr/bgpd")
 	refused("anycast", "there is no usr/lib/frr/bfdd")
 	unpack("usr/lib/frr/bfdd")

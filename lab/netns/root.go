@@ -9,8 +9,8 @@ import (
 	"github.com/pharos-lb/pharos/lab/topo"
 )
 
-// prepareRoot creates the root folder for a router whose programs are not this machine's. It
-// has the programs from the folder RouterFrom, and other files that they expect. They do not
+// prepareRoot creates the root directory for a router whose programs are not this machine's. It
+// has the programs from the directory RouterFrom, and other files that they expect. They do not
 // find any libraries of this machine, and cannot write into RouterFrom.
 func (s *state) prepareRoot(n topo.Node, suite suite, dir string) ([]mount, error) {
 	root := filepath.Join(dir, "root")
@@ -60,7 +60,7 @@ func (s *state) prepareRoot(n topo.Node, suite suite, dir string) ([]mount, erro
 	return append(mounts, binds...), s.writeShell(suite, dir, root)
 }
 
-// bindsInside returns the mounts for the topology's binds inside a root folder of the lab.
+// bindsInside returns the mounts for the topology's binds inside a root directory of the lab.
 func bindsInside(binds []topo.Bind, sources, root string) ([]mount, error) {
 	var mounts []mount
 	for _, b := range binds {
@@ -81,7 +81,7 @@ func bindsInside(binds []topo.Bind, sources, root string) ([]mount, error) {
 }
 
 // writeShell creates a script that runs the shell of the router's daemons, such as vtysh, in
-// the router's root folder. It comes first in PATH on that machine.
+// the router's root directory. It comes first in PATH on that machine.
 func (s *state) writeShell(suite suite, dir, root string) error {
 	chroot, err := lookTool("chroot")
 	if err != nil {
@@ -95,7 +95,7 @@ func (s *state) writeShell(suite suite, dir, root string) error {
 	return os.WriteFile(filepath.Join(bin, filepath.Base(suite.shell)), []byte(script), 0o755)
 }
 
-// inRoot returns a program of a router, with chroot before it if the router has a root folder
+// inRoot returns a program of a router, with chroot before it if the router has a root directory
 // of its own.
 func (l *Lab) inRoot(node string, p program) (program, error) {
 	n, ok := l.topology.Node(node)

@@ -267,7 +267,7 @@ func TestEndingACommandEndsTheRealProcess(t *testing.T) {
 	for _, v := range l.Command(t.Context(), "n1", "true").Env {
 		if rest, ok := strings.CutPrefix(v, "PATH="); ok {
 			if paths++; !strings.HasPrefix(rest, filepath.Join(l.Dir(), "bin")+":") {
-				t.Errorf("PATH is %s, want the lab's own folder first", rest)
+				t.Errorf("PATH is %s, want the lab's own directory first", rest)
 			}
 		}
 	}

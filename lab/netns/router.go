@@ -16,8 +16,8 @@ import (
 // suite is the software that a router of a lab runs.
 type suite struct {
 	debian string // Debian package of the software
-	config string // folder of its configuration files
-	run    string // folder of its sockets
+	config string // directory of its configuration files
+	run    string // directory of its sockets
 	shell  string // program with which operators use it
 }
 
@@ -33,7 +33,7 @@ func suiteOf(n topo.Node) (suite, bool) {
 }
 
 // requirementsOf returns the programs that this machine must have for the topology's routers.
-// If the routers have their own folder of programs, that folder must have them.
+// If the routers have their own directory of programs, that directory must have them.
 func requirementsOf(t *topo.Topology, from string) ([]requirement, error) {
 	var required []requirement
 	routers := 0
@@ -55,7 +55,7 @@ func requirementsOf(t *topo.Topology, from string) ([]requirement, error) {
 			if from == "" {
 				required = append(required, requirement{file, s.debian})
 			} else if _, err := lookTool(filepath.Join(from, file)); err != nil {
-				return nil, fmt.Errorf("run router %s from %s: there is no %s in that folder: name the folder that has the unpacked package %s and its dependencies",
+				return nil, fmt.Errorf("run router %s from %s: there is no %s in that directory: name the directory that has the unpacked package %s and its dependencies",
 					n.Name, from, strings.TrimPrefix(file, "/"), s.debian)
 			}
 		}
@@ -97,7 +97,7 @@ func (s *state) prepareRouter(n topo.Node, suite suite, dir string) ([]mount, er
 
 // fillIn replaces ${PHAROS_LAB_PASSWORD} in the router's configuration files by the lab's
 // password, as the entrypoint of the image does. The topology's files do not have the
-// password. config is the folder of the configuration files.
+// password. config is the directory of the configuration files.
 func fillIn(mounts []mount, config string, env map[string]string, dir string) error {
 	for i, m := range mounts {
 		if path.Dir(m.Target) != config {

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	stateRoot = "/run/pharos-lab" // one folder for each lab
-	netnsRoot = "/run/netns"      // folder in which ip-netns(8) has the names
+	stateRoot = "/run/pharos-lab" // one directory for each lab
+	netnsRoot = "/run/netns"      // directory in which ip-netns(8) has the names
 )
 
 // phase is the state of a lab's creation.
@@ -34,7 +34,7 @@ type state struct {
 	Name       string             `json:"name"`
 	Phase      phase              `json:"phase"`
 	Created    time.Time          `json:"created"`
-	Topology   string             `json:"topology"` // file name in the lab's topology folder
+	Topology   string             `json:"topology"` // file name in the lab's topology directory
 	Binary     string             `json:"binary"`   // the pharos that the nodes run
 	Namespaces map[string]string  `json:"namespaces"`
 	Mounts     map[string][]mount `json:"mounts,omitempty"`    // by node
@@ -42,7 +42,7 @@ type state struct {
 	// DiskBytes is the size of the separate disk for each node's data. If it is 0, the data
 	// is on this machine's disk.
 	DiskBytes uint64 `json:"disk_bytes,omitempty"`
-	// RouterFrom is the folder with the routers' programs, as below a root folder. If it is
+	// RouterFrom is the directory with the routers' programs, as below a root directory. If it is
 	// empty, the routers use this machine's programs.
 	RouterFrom string `json:"router_from,omitempty"`
 	// Variables are the values of the topology's variables. There may be a password among
@@ -85,7 +85,7 @@ func checkName(name string) error {
 
 func labDir(name string) string { return filepath.Join(stateRoot, name) }
 
-// topologyDir returns the folder with the lab's copy of its topology, and of the files that
+// topologyDir returns the directory with the lab's copy of its topology, and of the files that
 // the topology names.
 func (s *state) topologyDir() string { return filepath.Join(labDir(s.Name), "topology") }
 
@@ -121,11 +121,11 @@ func lock(name string) (unlock func(), err error) {
 	file := labDir(name) + ".lock"
 	for tries := 1; ; tries++ {
 		if err := os.Mkdir(stateRoot, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
-			return nil, fmt.Errorf("create the lab state folder: %w", err)
+			return nil, fmt.Errorf("create the lab state directory: %w", err)
 		}
 		f, err := os.OpenFile(file, os.O_CREATE|os.O_RDWR|syscall.O_CLOEXEC, 0o644)
 		if errors.Is(err, fs.ErrNotExist) && tries < 100 {
-			continue // Another lab has just gone down, and has removed the empty folder.
+			continue // Another lab has just gone down, and has removed the empty directory.
 		}
 		if err != nil {
 			return nil, fmt.Errorf("lock lab %s: %w", name, err)
@@ -145,7 +145,7 @@ func lock(name string) (unlock func(), err error) {
 			return func() {
 				os.Remove(file)
 				f.Close()
-				os.Remove(stateRoot) // this only removes an empty folder
+				os.Remove(stateRoot) // this only removes an empty directory
 			}, nil
 		}
 		f.Close()

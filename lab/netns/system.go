@@ -58,7 +58,7 @@ func requirements() []requirement {
 	}
 }
 
-// lookTool finds a program in PATH, or in folders that are often missing in the PATH of an
+// lookTool finds a program in PATH, or in directories that are often missing in the PATH of an
 // unprivileged user.
 func lookTool(name string) (string, error) {
 	if filepath.IsAbs(name) {

@@ -29,8 +29,8 @@ type Config struct {
 	// MinDisk. If it is 0, the data is on this machine's disk.
 	DiskBytes uint64
 	// RouterFrom is for routers that run another release of their software than this machine
-	// has. It is the absolute path of a folder into which that release was unpacked, as into
-	// a root folder. If it is empty, the routers use this machine's software.
+	// has. It is the absolute path of a directory into which that release was unpacked, as into
+	// a root directory. If it is empty, the routers use this machine's software.
 	RouterFrom string
 	// Progress is called after each step. It may be nil.
 	Progress func(step string)
@@ -105,7 +105,7 @@ func removeCrashed(ctx context.Context, name string) error {
 	return nil
 }
 
-// prepare creates the lab's folder, and writes down everything that build will create.
+// prepare creates the lab's directory, and writes down everything that build will create.
 func prepare(c Config) (*Lab, error) {
 	c.Bundle = c.Bundle.WithoutContainers()
 	dir := labDir(c.Name)
@@ -123,7 +123,7 @@ func prepare(c Config) (*Lab, error) {
 	}
 	for _, sub := range []string{"topology", "nodes", "log", "pids", "bin"} {
 		if err := os.MkdirAll(filepath.Join(dir, sub), 0o755); err != nil {
-			return nil, fmt.Errorf("make the folder of lab %s: %w", c.Name, err)
+			return nil, fmt.Errorf("make the directory of lab %s: %w", c.Name, err)
 		}
 	}
 	if err := s.write(); err != nil {

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 )
 
-// Command returns the command that runs HAProxy or nginx: the program of this machine, or the one of a folder
+// Command returns the command that runs HAProxy or nginx: the program of this machine, or the one of a directory
 // into which its packages were unpacked. That program needs the libraries of its own release, so the
 // loader of that release starts it.
 func Command(root, name string) ([]string, error) {

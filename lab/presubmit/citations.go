@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// manual is the folder of the manual's pages. Comments may cite these pages without the folder.
+// manual is the directory of the manual's pages. Comments may cite these pages without the directory.
 const manual = "cmd/pharos/docs"
 
 var (
@@ -78,7 +78,7 @@ func (r *Report) links(root, name, text string) {
 	}
 }
 
-// page reads a document. It looks for the name in the given folder, and in the manual's folder.
+// page reads a document. It looks for the name in the given directory, and in the manual's directory.
 func page(root, folder, name string) (text string, ok bool) {
 	for _, at := range []string{path.Join(folder, name), path.Join(manual, name)} {
 		if b, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(at))); err == nil {

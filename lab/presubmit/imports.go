@@ -64,7 +64,7 @@ func Imports(root string) (Report, error) {
 		top, _, _ := strings.Cut(s.path, "/")
 		allowed, known := rules[top]
 		if !known {
-			r.errorf("%s: no rule says what its folder may import", s.path)
+			r.errorf("%s: no rule says what its directory may import", s.path)
 			continue
 		}
 		for _, imported := range s.imports() {
@@ -141,7 +141,7 @@ func socketsOf(s source) []string {
 	return names
 }
 
-// within says whether a package path is a folder or below it.
+// within says whether a package path is a directory or below it.
 func within(p, folder string) bool {
 	return p == folder || strings.HasPrefix(p, path.Clean(folder)+"/")
 }

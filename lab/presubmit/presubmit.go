@@ -54,7 +54,7 @@ type source struct {
 	ast       *ast.File // imports and comments only
 }
 
-// dir is the package's folder.
+// dir is the package's directory.
 func (s source) dir() string { return path.Dir(s.path) }
 
 // imports are the paths that the file imports.
@@ -68,7 +68,7 @@ func (s source) imports() []string {
 
 var generatedLine = regexp.MustCompile(`(?m)^// Code generated .* DO NOT EDIT\.$`)
 
-// readSources parses the Go files below root, without testdata and folders
+// readSources parses the Go files below root, without testdata and directories
 // whose name begins with a dot or an underscore, as the go command does.
 func readSources(root string) ([]source, error) {
 	var sources []source
@@ -137,7 +137,7 @@ var (
 	topFiles   = []string{"go.mod", "go.sum", "Makefile", "README.md", "CHANGELOG.md", "LICENSE"}
 )
 
-// Layout checks that the top level has only the fixed folders and files, and the names in
+// Layout checks that the top level has only the fixed directories and files, and the names in
 // .gitignore. If the tree has a program, all fixed files must exist.
 func Layout(root string) (Report, error) {
 	var r Report

@@ -60,16 +60,16 @@ func makeTree(t *testing.T, files map[string]string) string {
 
 // fakeHelp is the help of a small program, in cobra's layout.
 func fakeHelp(words ...string) (string, error) {
-	const global = "\nGlobal Flags:\n      --dir string    the data folder\n"
+	const global = "\nGlobal Flags:\n      --dir string    the data directory\n"
 	switch fmt.Sprint(words) {
 	case "[]":
-		return "Pharos.\n\nUsage:\n  pharos [command]\n\nAvailable Commands:\n  apply       Apply\n  lab         Labs\n\nFlags:\n      --dir string    the data folder\n  -h, --help          help for pharos\n", nil
+		return "Pharos.\n\nUsage:\n  pharos [command]\n\nAvailable Commands:\n  apply       Apply\n  lab         Labs\n\nFlags:\n      --dir string    the data directory\n  -h, --help          help for pharos\n", nil
 	case "[apply]":
 		return "Apply.\n\nUsage:\n  pharos apply [flags]\n\nFlags:\n  -f, --file FILE     the configuration\n      --wait          wait\n" + global, nil
 	case "[lab]":
 		return "Labs.\n\nUsage:\n  pharos lab [command]\n\nAvailable Commands:\n  exec        Run\n  up          Up\n\nFlags:\n      --name string   the lab\n" + global, nil
 	case "[lab up]":
-		return "Up.\n\nUsage:\n  pharos lab up [flags]\n\nGlobal Flags:\n      --name string   the lab (default \"x\")\n      --dir string    the data folder\n", nil
+		return "Up.\n\nUsage:\n  pharos lab up [flags]\n\nGlobal Flags:\n      --name string   the lab (default \"x\")\n      --dir string    the data directory\n", nil
 	case "[lab exec]":
 		return "Run.\n\nUsage:\n  pharos lab exec NODE\n\nGlobal Flags:\n      --name string   the lab\n", nil
 	}
@@ -134,7 +134,7 @@ func TestEachRuleCanFail(t *testing.T) {
 		{"a second file imports GoBGP", imports, "bgp/other.go", goFile("bgp", "github.com/osrg/gobgp/v3/api"), "only bgp/gobgp.go may"},
 		{"a package in a new directory", imports, "extra/x.go", goFile("extra", "fmt"), "no rule says"},
 		{"a package without a comment", "package comments", "vip/x.go", "package vip\n", "vip: the package has no comment"},
-		{"a folder of tests alone is no package to comment", "package comments", "vip/x_test.go", "// Package vip.\npackage vip\n", ""},
+		{"a directory of tests alone is no package to comment", "package comments", "vip/x_test.go", "// Package vip.\npackage vip\n", ""},
 		{"a file of 601 lines", "sizes", "vip/x.go", "// Package vip.\npackage vip\n" + strings.Repeat("\n", 599), "vip/x.go: 601 lines"},
 		{"a long file that only mentions generation", "sizes", "vip/x.go", "// Package vip: Code generated DO NOT EDIT.\npackage vip\n" + strings.Repeat("\n", 700), "vip/x.go: 702 lines"},
 		{"a type with 60 methods", "sizes", "vip/x.go", "package vip\n" + strings.Repeat("func (t *T[K]) m() {}\n", 60), ""},
@@ -148,7 +148,7 @@ func TestEachRuleCanFail(t *testing.T) {
 		{"a chapter that is not there", "citations", "vip/x.go", "// Package vip: see a.md, \"The\n// way\".\npackage vip\n", `vip/x.go: cites a.md, "The way", which is not there`},
 		{"a link to no page", "citations", "README.md", "[b](cmd/pharos/docs/b.md)\n", "README.md: links to cmd/pharos/docs/b.md, which is not there"},
 		{"a link to no heading", "citations", "README.md", "[b](cmd/pharos/docs/a.md#way)\n", "links to cmd/pharos/docs/a.md#way"},
-		{"another folder at the top", "layout", "docs/x.md", "x", "docs: does not belong in the repository root"},
+		{"another directory at the top", "layout", "docs/x.md", "x", "docs: does not belong in the repository root"},
 		{"another file at the top", "layout", "TODO.md", "x", "TODO.md: does not belong in the repository root"},
 		{"a long changelog", "sizes", "CHANGELOG.md", strings.Repeat("- A commit.\n", 1001), "CHANGELOG.md: 12012 bytes exceed the limit of 12000"},
 		{"an empty changelog", "layout", "CHANGELOG.md", "", "CHANGELOG.md: is missing or empty"},

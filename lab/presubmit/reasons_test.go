@@ -22,7 +22,7 @@ func TestTheManualHasAllReasons(t *testing.T) {
 	for _, tt := range []struct {
 		section string
 		least   int               // so many there are, lest a pattern finds nothing any more
-		in      map[string]string // patterns, by the folder or file that they are for
+		in      map[string]string // patterns, by the directory or file that they are for
 	}{
 		{"VIPs", 30, map[string]string{"node": `\bReason\w+ +ReasonCode += "(\w+)"`, "cluster/api/observe/observe.go": `\bCode: "(\w+)"`}},
 		{"VIPs in ARP mode", 10, map[string]string{"vip/owner": `\bCode\w+ +Code += "([\w-]+)"`}},
@@ -54,7 +54,7 @@ func TestTheManualHasAllReasons(t *testing.T) {
 	}
 }
 
-// matches returns what a pattern finds in a file, or in all Go files of a folder but for tests.
+// matches returns what a pattern finds in a file, or in all Go files of a directory but for tests.
 func matches(t *testing.T, path, pattern string) (found []string) {
 	t.Helper()
 	err := filepath.WalkDir(path, func(path string, _ fs.DirEntry, err error) error {

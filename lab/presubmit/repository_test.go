@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// repositoryRoot is the folder of this module's go.mod.
+// repositoryRoot is the directory of this module's go.mod.
 func repositoryRoot(t *testing.T) string {
 	t.Helper()
 	dir, err := os.Getwd()

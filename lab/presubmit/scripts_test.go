@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// runScript runs a script of this folder in an empty folder, and returns its output and its exit code.
+// runScript runs a script of this directory in an empty directory, and returns its output and its exit code.
 func runScript(t *testing.T, name string, args ...string) (string, int) {
 	t.Helper()
 	script, err := filepath.Abs(name)

@@ -159,7 +159,7 @@ func (b *Bundle) CopyTo(dir string) error {
 				continue
 			}
 			if !fs.ValidPath(bind.Source) {
-				return &Error{File: b.label, Path: "topology.nodes." + node.Name, Message: fmt.Sprintf("bind source %s is outside the topology's folder", bind.Source)}
+				return &Error{File: b.label, Path: "topology.nodes." + node.Name, Message: fmt.Sprintf("bind source %s is outside the topology's directory", bind.Source)}
 			}
 			names[bind.Source] = true
 		}

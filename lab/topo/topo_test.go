@@ -268,7 +268,7 @@ func TestCopyToRefusesToLeaveTheFolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := bundle.CopyTo(t.TempDir()); err == nil || !strings.Contains(err.Error(), "is outside the topology's folder") {
+	if err := bundle.CopyTo(t.TempDir()); err == nil || !strings.Contains(err.Error(), "is outside the topology's directory") {
 		t.Errorf("error %v, want a refusal", err)
 	}
 }

@@ -106,7 +106,7 @@ func (a *authority) setContact(ctx context.Context, email string) error {
 	return err
 }
 
-// newClient returns an authority without an account.
+// newClient returns a CA without an account.
 func newClient(a config.ACME, agent string) *authority {
 	out := &authority{created: time.Now()}
 	transport := http.DefaultTransport.(*http.Transport).Clone()

@@ -42,7 +42,7 @@ func TestRetryAfter(t *testing.T) {
 		want   time.Time
 	}{
 		{"seconds", limited, "120", now.Add(2 * time.Minute)},
-		{"seconds of an authority that is down", unavailable, "3600", now.Add(time.Hour)},
+		{"seconds of a CA that is down", unavailable, "3600", now.Add(time.Hour)},
 		{"a date", limited, "Sun, 02 Jan 2000 10:00:00 GMT", now.Add(34 * time.Hour)},
 		{"a date of RFC 850", limited, "Sunday, 02-Jan-00 10:00:00 GMT", now.Add(34 * time.Hour)},
 		{"a date of asctime", unavailable, "Sun Jan  2 10:00:00 2000", now.Add(34 * time.Hour)},

@@ -126,7 +126,7 @@ func TestOrdersBackOffWhileTheClusterTakesNoChanges(t *testing.T) {
 	})
 }
 
-// saying returns an authority without a network, for virtual time. Each of its answers has this JSON.
+// saying returns a CA without a network, for virtual time. Each of its answers has this JSON.
 func saying(t *testing.T, text string) *authority {
 	t.Helper()
 	at := "https://" + strings.ToLower(rand.Text()) + ".test" // directories are remembered by their addresses
@@ -187,7 +187,7 @@ func TestAWindowThatIsNoneRenewsNothing(t *testing.T) {
 			j := &job{Issuer: New(Config{Cluster: newMemory(), Logger: slog.New(slog.DiscardHandler)}), name: "a", have: have}
 			j.askWhen(t.Context(), saying(t, answer))
 			if again := time.Until(j.asks(have.Chain)); (j.have.Renewal != nil) != counts || (again == askFailed) == counts {
-				t.Errorf("%s: the renewal is %+v, and the authority is asked again in %s", answer, j.have.Renewal, again)
+				t.Errorf("%s: the renewal is %+v, and the CA is asked again in %s", answer, j.have.Renewal, again)
 			}
 		}
 	})

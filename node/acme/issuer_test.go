@@ -42,7 +42,7 @@ func TestACertificateIsParsedOnce(t *testing.T) {
 		t.Error("the same certificate was parsed again")
 	}
 	if i.asks(chain).IsZero() {
-		t.Error("the authority is asked again too early")
+		t.Error("the CA is asked again too early")
 	}
 	s.ACME = nil
 	if i.begin(s, func(string) {}); len(i.leaves)+len(i.asked) > 0 {

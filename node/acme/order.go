@@ -21,7 +21,7 @@ import (
 )
 
 // errOrderOver means that the CA has given an order up, so the next try begins with another one.
-var errOrderOver = errors.New("the order cannot be completed at the authority")
+var errOrderOver = errors.New("the order cannot be completed at the CA")
 
 // An order that the CA neither finishes nor refuses is replaced after these times, or sooner if the certificate expires.
 const (
@@ -81,7 +81,7 @@ func (j *job) order(ctx context.Context, state fsm.State) error {
 func (a *authority) processed(ctx context.Context, order rfc8555.Order) (_ rfc8555.Order, err error) {
 	for began := time.Now(); order.Status == rfc8555.StatusProcessing; {
 		if time.Since(began) >= a.PollTimeout {
-			return order, fmt.Errorf("the authority has not made the certificate within %s", a.PollTimeout)
+			return order, fmt.Errorf("the CA has not made the certificate within %s", a.PollTimeout)
 		}
 		if !tasks.Sleep(ctx, min(max(time.Since(began)/4, time.Second), longestPoll, a.PollTimeout-time.Since(began))) {
 			return order, ctx.Err()
@@ -233,7 +233,7 @@ func (j *job) authorize(ctx context.Context, order rfc8555.Order) error {
 	for _, url := range order.Authorizations {
 		one, err := j.auth.GetAuthorization(ctx, j.auth.account, url)
 		if err != nil {
-			return fmt.Errorf("read the authority's challenges for the domains: %w", err)
+			return fmt.Errorf("read the CA's challenges for the domains: %w", err)
 		}
 		if one.Status == rfc8555.StatusValid {
 			continue // from an earlier order
@@ -273,7 +273,7 @@ func (j *job) authorize(ctx context.Context, order rfc8555.Order) error {
 			continue // It was started before. After a failed check, the same request asks for another one (RFC 8555 8.2).
 		}
 		if _, err := j.auth.InitiateChallenge(ctx, j.auth.account, c); err != nil {
-			return fmt.Errorf("ask the authority to validate %s: %w", open[i].IdentifierValue(), err)
+			return fmt.Errorf("ask the CA to validate %s: %w", open[i].IdentifierValue(), err)
 		}
 	}
 	return j.auth.validated(ctx, open)

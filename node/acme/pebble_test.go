@@ -345,16 +345,16 @@ func TestARealAuthority(t *testing.T) {
 			t.Errorf("the records are not removed: %v, %v", left, err)
 		}
 	})
-	t.Run("renewal when the authority says", func(t *testing.T) {
+	t.Run("renewal when the CA says", func(t *testing.T) {
 		s.authority.SuggestRenewal(t, first.Chain, time.Now().Add(-2*time.Hour), time.Now().Add(-time.Hour))
 		s.elect("n1") // a new leader asks at once
 		renewed := s.await(t, "http", "another certificate", func(have fsm.ACMECertificate) bool { return issued(have) && have.Chain != first.Chain })
 		s.verify(t, "http", renewed, all["http"].ACME.Domains...)
 	})
-	t.Run("what the authority says about a failure", func(t *testing.T) {
+	t.Run("what the CA says about a failure", func(t *testing.T) {
 		s.configure(t, s.certificate("tls", config.ChallengeTLS, "pay.elsewhere.test"))
 		have := s.await(t, "tls", "a failure", func(have fsm.ACMECertificate) bool { return have.Failure != nil })
-		if f := have.Failure; !strings.HasPrefix(f.Error, "the authority says: ") || !strings.Contains(f.Error, "pay.elsewhere.test") || !f.Next.After(f.At) || f.Count != 1 {
+		if f := have.Failure; !strings.HasPrefix(f.Error, "the CA says: ") || !strings.Contains(f.Error, "pay.elsewhere.test") || !f.Next.After(f.At) || f.Count != 1 {
 			t.Errorf("got %+v", f)
 		}
 		if !slices.Equal(Leaf(have.Chain).DNSNames, all["tls"].ACME.Domains) {
@@ -371,7 +371,7 @@ func TestARealAuthority(t *testing.T) {
 			t.Errorf("it is due at %s", at)
 		}
 	})
-	t.Run("an authority in trouble gets one order", s.inTrouble)
+	t.Run("a CA in trouble gets one order", s.inTrouble)
 }
 
 // An alias is followed to where the record must stand.

@@ -20,9 +20,9 @@ const (
 	whyFirst   = "it has not been issued yet"
 	whyDomains = "its domains have changed"
 	whyKey     = "its key type has changed"
-	whyMoved   = "the authority has changed"
+	whyMoved   = "the CA has changed"
 	whyAsked   = "an operator has asked for it"
-	whyAdvice  = "the renewal time that the authority suggested has come"
+	whyAdvice  = "the renewal time that the CA suggested has come"
 	whyAge     = "it expires soon"
 )
 
@@ -191,7 +191,7 @@ func plain(err error) string {
 		for _, sub := range said.Subproblems {
 			text += "; " + sub.Identifier.Value + ": " + sub.Detail
 		}
-		return "the authority says: " + text + " (" + kind + ")"
+		return "the CA says: " + text + " (" + kind + ")"
 	}
 	return err.Error()
 }

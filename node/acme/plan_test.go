@@ -44,7 +44,7 @@ func TestThePauseAfterAFourthFailure(t *testing.T) {
 		count    int
 		want     time.Duration
 	}{
-		{"the authority has said nothing", a, time.Time{}, 4, time.Hour},
+		{"the CA has said nothing", a, time.Time{}, 4, time.Hour},
 		{"it names a time that has passed", a, someDay.Add(-time.Hour), 4, time.Hour},
 		{"it asks for less", a, someDay.Add(time.Minute), 4, time.Hour},
 		{"it asks for more", a, someDay.Add(2 * time.Hour), 4, 2 * time.Hour},

@@ -163,7 +163,7 @@ func TestNodesConnectForYears(t *testing.T) {
 			}
 		}
 		if left := ends.Sub(warned); left < 357*day || left > 365*day {
-			t.Errorf("the end of the authority was announced %v before", left)
+			t.Errorf("the end of the CA was announced %v before", left)
 		}
 		began, err := first.NewRotation(fsm.Authority)
 		if err != nil {

@@ -23,7 +23,7 @@ var ErrRunning = errors.New("the node is running and its log is intact, so there
 // nothing to recover then.
 func Recoverable(dir string) error {
 	if err := store.Unused(dir); errors.Is(err, store.ErrInUse) {
-		return fmt.Errorf("%w; if the majority of the members is lost for good, run \"pharos recover --dir %s --alone\"", ErrRunning, dir)
+		return fmt.Errorf("%w; if the majority of the members is lost permanently, run \"pharos recover --dir %s --alone\"", ErrRunning, dir)
 	} else if err != nil {
 		return Advise(dir, err)
 	}

@@ -52,7 +52,7 @@ type Config struct {
 	// UpgradeTimeout is how long the old process continues to serve its open connections after an upgrade.
 	UpgradeTimeout time.Duration `json:"upgrade_timeout" default:"1h" filled:"true" always:"true" range:"0s..168h"`
 	// AccessLog is the file that gets a line for each request, or stdout. A relative path begins in the data directory. The file's
-	// folder must exist. If the file is moved away, the node creates a new one. The key access_log of the cluster's configuration
+	// directory must exist. If the file is moved away, the node creates a new one. The key access_log of the cluster's configuration
 	// sets the content of a line.
 	AccessLog string `json:"access_log" default:"access.log" filled:"true" off:"off"`
 	// AccessLogFileMB is the size in MB at which the node rotates the access log: it compresses the file, and begins a new one. The
@@ -89,7 +89,7 @@ type Config struct {
 	// packets that leave by the interface on which they arrived. The kernel forwards all other packets as usual. It needs
 	// CAP_SYS_ADMIN. Drivers may interrupt the link for a moment when it is turned on or off.
 	ForwardNative bool `json:"forward_native"`
-	// CheckCommands is the folder of the programs that health checks may run on this node. The folder and the programs must be
+	// CheckCommands is the directory of the programs that health checks may run on this node. The directory and the programs must be
 	// writable only by root. The programs run as the user nobody. Their arguments come from the cluster's configuration, so do not
 	// add a program that an argument can make dangerous. Default: none may run.
 	CheckCommands string `json:"check_commands"`

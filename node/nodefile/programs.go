@@ -56,11 +56,11 @@ type ServerHooks struct {
 	Timeout time.Duration `json:"timeout" default:"10s" filled:"true" range:"100ms..10m"`
 }
 
-// ACMEDNS is the program that changes the DNS when an authority checks a domain by dns-01.
+// ACMEDNS is the program that changes the DNS when a CA checks a domain by dns-01.
 type ACMEDNS struct {
 	// Command is the absolute path of the program, which only root may be able to change. Its arguments are
 	// present or cleanup, the name of a TXT record such as _acme-challenge.example.com, and its text. After
-	// present, it returns when the authority can see the record. Several records may have the same name.
+	// present, it returns when the CA can see the record. Several records may have the same name.
 	Command string `json:"command" required:"true"`
 	// User is the user that the program runs as.
 	User string `json:"user" default:"root" filled:"true"`

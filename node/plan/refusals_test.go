@@ -64,10 +64,10 @@ pools: [{name: app, servers: [{name: s, address: "10.0.0.9:80"}]}]
 		{"a long cookie name", pool("persistence: {cookie: " + strings.Repeat("c", 100) + "}"), "6:39: pools[0].persistence.cookie: has 100 bytes, at most 64 are allowed"},
 		{"a short idle time", pool("persistence: {cookie: c, max_idle: 500ms}"), "6:52: pools[0].persistence.max_idle: is 500ms, must be 1s to 87600h, or 0s to turn it off"},
 		{"a long cookie path", pool("persistence: {cookie: c, path: /" + strings.Repeat("p", 300) + "}"), "6:48: pools[0].persistence.path: has 301 bytes, at most 255 are allowed"},
-		{"a server's certificate as an authority", pool(fmt.Sprintf("tls: {ca: %q}", leaf)), "6:27: pools[0].tls.ca: certificate 1 (sealed.invalid) is not a CA certificate: write the certificate of the authority that issued it"},
+		{"a server's certificate as a CA", pool(fmt.Sprintf("tls: {ca: %q}", leaf)), "6:27: pools[0].tls.ca: certificate 1 (sealed.invalid) is not a CA certificate: write the certificate of the CA that issued it"},
 		{"the same for one server", pool(fmt.Sprintf("servers: [{name: a, address: 'a.example:1', connection: {tls: {ca: %q}}}]", leaf)), "6:84: pools[0].servers[0].connection.tls.ca: certificate 1"},
 		{"the same for servers by DNS", pool(fmt.Sprintf("servers_by_dns: [{name: a, dns: 'a.example:1', connection: {tls: {ca: %q}}}]", leaf)), "6:87: pools[0].servers_by_dns[0].connection.tls.ca: certificate 1"},
-		{"an authority for nothing", pool(fmt.Sprintf("tls: {insecure_skip_verify: true, ca: %q}", leaf)), "6:55: pools[0].tls.ca: has no effect with insecure_skip_verify"},
+		{"a CA for nothing", pool(fmt.Sprintf("tls: {insecure_skip_verify: true, ca: %q}", leaf)), "6:55: pools[0].tls.ca: has no effect with insecure_skip_verify"},
 
 		{"two values for a header", routes(`{name: r, headers: [{name: X-A, value: "1"}, {name: x-a, value: "2"}], pool: app}`), "4:116: listeners[0].routes[0].headers[1]: contradicts [0], and both must match: write alternatives as a regex, or as another rule"},
 		{"two values for a parameter", routes(`{name: r, query: [{name: a, value: "1"}, {name: a, value: "2"}], pool: app}`), "4:112: listeners[0].routes[0].query[1]: contradicts [0]"},

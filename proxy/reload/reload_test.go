@@ -163,7 +163,7 @@ func TestTheLastGoodVersionOutlastsARestart(t *testing.T) {
 			t.Errorf("%s after a restart: it has %q, warns %q, and the error is %v", bad, p.text, got, err)
 		}
 		if left, _ := os.ReadDir(dir); len(left) != 1 {
-			t.Errorf("%s: the folder of the copies has %v", bad, left)
+			t.Errorf("%s: the directory of the copies has %v", bad, left)
 		}
 	}
 }

@@ -156,7 +156,7 @@ func TestTargetsWithVariables(t *testing.T) {
 		{"without a query, the request's stays", "/${host}${path}", "", "/a/../b?x=1", "/www.example/b?x=1"},
 		{"in place of a prefix", "/t-${header.x-user}", "/v1", "/v1/a%2Bb?x", "/t-b%20ob/a%2Bb?x"},
 		{"a parameter in the path", "/files/${query.f}", "", "/?f=a+b%3F", "/files/a%20b%3F?f=a+b%3F"},
-		{"it leads to no other folder", "/files/${query.f}", "", "/?f=..%2F../%5Cetc", "/files/etc?f=..%2F../%5Cetc"},
+		{"it leads to no other directory", "/files/${query.f}", "", "/?f=..%2F../%5Cetc", "/files/etc?f=..%2F../%5Cetc"},
 		{"a parameter in the query", "/?q=${query.f}", "", "/x?f=a+b%26", "/?q=a+b%26"},
 		{"a path always begins with a slash", "${query.f}", "", "/x?f=//evil.example", "/evil.example?f=//evil.example"},
 	} {

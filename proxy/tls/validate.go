@@ -92,7 +92,7 @@ func parsePool(pemBytes []byte) (*x509.CertPool, error) {
 			return nil, fmt.Errorf("certificate %d cannot be read: %w", n, err)
 		}
 		if !cert.IsCA && cert.BasicConstraintsValid {
-			return nil, fmt.Errorf("certificate %d (%s) is not a CA certificate: write the certificate of the authority that issued it", n, describe(cert))
+			return nil, fmt.Errorf("certificate %d (%s) is not a CA certificate: write the certificate of the CA that issued it", n, describe(cert))
 		}
 		pool.AddCert(cert)
 	}

@@ -115,7 +115,7 @@ func (s *Service) mayRotate(state fsm.State) error {
 	}
 	if down := s.Peers.Down(state); len(down) > 0 {
 		names := strings.Join(down, ", ")
-		return status.Errorf(codes.FailedPrecondition, "every member must take part in a rotation, but no heartbeats arrive from %s; nothing was changed: start %s, or, if it is gone for good, use \"pharos member remove\"", names, names)
+		return status.Errorf(codes.FailedPrecondition, "every member must take part in a rotation, but no heartbeats arrive from %s; nothing was changed: start %s, or, if it is gone permanently, use \"pharos member remove\"", names, names)
 	}
 	return nil
 }
@@ -161,7 +161,7 @@ func (s *Service) Warnings() (warnings []string) {
 	}
 	if down := s.Peers.Down(state); len(down) > 0 {
 		names := strings.Join(down, ", ")
-		text += fmt.Sprintf("; no heartbeats arrive from %s: start %s, or, if it is gone for good, use \"pharos member remove\"", names, names)
+		text += fmt.Sprintf("; no heartbeats arrive from %s: start %s, or, if it is gone permanently, use \"pharos member remove\"", names, names)
 	}
 	return append(warnings, text)
 }

@@ -98,7 +98,7 @@ func Advise(err error) error {
 	if !errors.Is(err, fs.ErrPermission) {
 		return err
 	}
-	return fmt.Errorf(`%w: run the command as root, or create a certificate for yourself with "pharos operator create" and name its folder with --dir`, err)
+	return fmt.Errorf(`%w: run the command as root, or create a certificate for yourself with "pharos operator create" and name its directory with --dir`, err)
 }
 
 // withStale adds the field "stale", with the reason why the answer may be out of date, to a

@@ -70,13 +70,13 @@ func TestTextsFromElsewhereChangeNoTerminal(t *testing.T) {
 		t.Errorf("got %q, want %q", out.String(), want)
 	}
 	out.Reset()
-	refused := &client.Error{Message: "the authority says \x1b[2J"}
+	refused := &client.Error{Message: "the CA says \x1b[2J"}
 	refused.FieldErrors = slices.Grow(refused.FieldErrors, 1)[:1]
 	refused.FieldErrors[0].Message = "no \x07"
 	cmd := new(cobra.Command)
 	cmd.SetErr(&out)
 	PrintError(cmd, refused)
-	if text := out.String(); strings.ContainsAny(text, "\x1b\x07") || !strings.Contains(text, "the authority says ?[2J\n") {
+	if text := out.String(); strings.ContainsAny(text, "\x1b\x07") || !strings.Contains(text, "the CA says ?[2J\n") {
 		t.Errorf("an error is printed as %q", text)
 	}
 }

@@ -1,4 +1,4 @@
-# What the packages have. package.sh fills the folder that the sources are in, and sets the variables.
+# What the packages have. package.sh fills the directory that the sources are in, and sets the variables.
 name: pharos
 arch: ${PACKAGE_ARCH}
 version: ${PACKAGE_VERSION}

@@ -41,7 +41,7 @@ func clone(t *testing.T) (dir string) {
 	output(t, ".", nil, "git", "clone", "--quiet", "--no-tags", "../../..", dir)
 	for key, value := range map[string]string{
 		"user.name": "Ann", "user.email": "ann@example.com", "commit.gpgsign": "false", "tag.gpgsign": "false",
-		// After a commit, git may tidy up in the background, and would still write while the folder is removed.
+		// After a commit, git may tidy up in the background, and would still write while the directory is removed.
 		"gc.auto": "0", "maintenance.auto": "false",
 	} {
 		output(t, dir, nil, "git", "config", key, value)
@@ -163,7 +163,7 @@ func TestRelease(t *testing.T) {
 	}
 }
 
-// moduleCache returns a folder for downloaded modules that has those of this machine, and forgets the release.
+// moduleCache returns a directory for downloaded modules that has those of this machine, and forgets the release.
 func moduleCache(t *testing.T) string {
 	t.Helper()
 	own := strings.TrimSpace(output(t, ".", nil, "go", "env", "GOMODCACHE"))

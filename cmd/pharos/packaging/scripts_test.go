@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// root is a folder in which the maintainer scripts find their files, and a systemctl that says what the test wants. The
+// root is a directory in which the maintainer scripts find their files, and a systemctl that says what the test wants. The
 // tests of lab/endtoend run the whole packages with dpkg, rpm and systemd.
 type root struct {
 	t   *testing.T

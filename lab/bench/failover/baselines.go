@@ -16,7 +16,7 @@ import (
 const (
 	httpPort    = 80
 	backendPort = 8080
-	frrDaemons  = "/usr/lib/frr" // folder of the daemons in Debian's package
+	frrDaemons  = "/usr/lib/frr" // directory of the daemons in Debian's package
 )
 
 // prepare returns the contender's programs for each node, ready to start, in the order of the

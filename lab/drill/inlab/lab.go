@@ -22,7 +22,7 @@ import (
 type Breakable interface {
 	deploy.Lab
 	Nodes() []netns.Node
-	Dir() string    // folder of the lab's own files
+	Dir() string    // directory of the lab's own files
 	Binary() string // path of pharos on the lab's machines
 	// Pid returns the process id of a machine's main process. The error is netns.ErrStopped
 	// if that does not run.

@@ -26,7 +26,7 @@ import (
 
 // ClusterConfig says how to reach a real cluster, which is not a lab.
 type ClusterConfig struct {
-	Dir     string         // folder with the operator's certificate
+	Dir     string         // directory with the operator's certificate
 	Address string         // control address of any node, host:port
 	Binary  string         // the program pharos, which sends the probes
 	Drill   drill.Scenario // that will run; it may need certain probes

@@ -106,7 +106,7 @@ func (s *Cluster) routerPrecondition() []drill.Precondition {
 type routerFault struct {
 	env      *Cluster
 	script   fault.Script
-	dir      string   // folder on the router, while there is something to revert
+	dir      string   // directory on the router, while there is something to revert
 	does     string   // description for people
 	silences []string // nodes that lose the connection to the others
 

@@ -33,7 +33,7 @@ type Drill struct {
 	WindowSeconds int `json:"window_seconds"`
 	// Arguments are those of "pharos drill run", after the drill's name.
 	Arguments []string `json:"arguments"`
-	// History is the folder for the drill's reports. It is empty if they are not kept.
+	// History is the directory for the drill's reports. It is empty if they are not kept.
 	History string `json:"history,omitempty"`
 	// Webhook is the URL that gets a Report of each drill.
 	Webhook string `json:"webhook,omitempty"`
@@ -122,7 +122,7 @@ type Report struct {
 // Book is the file with the schedule.
 type Book struct{ dir string }
 
-// Open returns the book in a folder, which need not exist yet.
+// Open returns the book in a directory, which need not exist yet.
 func Open(dir string) *Book { return &Book{dir} }
 
 func (b *Book) file() string { return filepath.Join(b.dir, "schedule.json") }
@@ -155,7 +155,7 @@ func (b *Book) Drills() ([]Drill, error) {
 // Change replaces the schedule by what change makes of it. If change returns an error, nothing is changed.
 func (b *Book) Change(change func([]Drill) ([]Drill, error)) error {
 	if err := os.MkdirAll(b.dir, 0o700); err != nil {
-		return fmt.Errorf("make a folder for the schedule of drills: %w", err)
+		return fmt.Errorf("make a directory for the schedule of drills: %w", err)
 	}
 	unlock, err := b.lock("schedule.lock", true)
 	if err != nil {
@@ -183,7 +183,7 @@ func (b *Book) Change(change func([]Drill) ([]Drill, error)) error {
 // ErrServed means that another process carries out the schedule.
 var ErrServed = errors.New("another process is already running this schedule")
 
-// lock locks a file in the folder. If wait is false and another process has the lock, the error is ErrServed.
+// lock locks a file in the directory. If wait is false and another process has the lock, the error is ErrServed.
 func (b *Book) lock(name string, wait bool) (unlock func(), err error) {
 	file, err := os.OpenFile(filepath.Join(b.dir, name), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {

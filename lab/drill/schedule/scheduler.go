@@ -45,7 +45,7 @@ type Scheduler struct {
 // schedule out, the error is ErrServed.
 func (k *Scheduler) Serve(ctx context.Context) error {
 	if err := os.MkdirAll(k.Book.dir, 0o700); err != nil {
-		return fmt.Errorf("make a folder for the schedule of drills: %w", err)
+		return fmt.Errorf("make a directory for the schedule of drills: %w", err)
 	}
 	unlock, err := k.Book.lock(serving, false)
 	if err != nil {

@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// keptName is the folder, in the node's data directory, that has the node's files while
+	// keptName is the directory, in the node's data directory, that has the node's files while
 	// it is not a member. wayName is the file in it that says how the node can join again.
 	keptName = "before-the-drill"
 	wayName  = "way-back.json"
@@ -71,7 +71,7 @@ func (o order) away(ctx context.Context) error {
 	}
 	kept := filepath.Join(o.Dir, keptName)
 	if err := os.Mkdir(kept, 0o700); err != nil {
-		return fmt.Errorf("create a folder for the node's files: %w", err)
+		return fmt.Errorf("create a directory for the node's files: %w", err)
 	}
 	if err := way.write(kept); err != nil {
 		return err
@@ -206,7 +206,7 @@ func (w wayBack) write(kept string) error {
 	return nil
 }
 
-// move moves all files of a node from one folder to another. It leaves the holder's socket
+// move moves all files of a node from one directory to another. It leaves the holder's socket
 // and the data for the way back.
 func move(from, to string) error {
 	entries, err := os.ReadDir(from)

@@ -53,7 +53,7 @@ type Config struct {
 }
 
 // Enter runs the program again inside the user's namespace, with this process's input, output
-// and working folder, and returns its exit code. If no lab is left after that, Enter also
+// and working directory, and returns its exit code. If no lab is left after that, Enter also
 // removes the namespace.
 func Enter(ctx context.Context, c Config) (exitCode int, err error) {
 	dir, err := runtimeDir()
@@ -69,7 +69,7 @@ func Enter(ctx context.Context, c Config) (exitCode int, err error) {
 	return code, cmp.Or(err, r.endIfUnused())
 }
 
-// runtimeDir returns the folder that has the record of this user's holder. Only the user can
+// runtimeDir returns the directory that has the record of this user's holder. Only the user can
 // access it.
 func runtimeDir() (string, error) {
 	dir := filepath.Join(os.TempDir(), "pharos-lab-"+strconv.Itoa(os.Getuid()))
@@ -77,14 +77,14 @@ func runtimeDir() (string, error) {
 		dir = filepath.Join(base, "pharos-lab")
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", fmt.Errorf("make the folder of this user's labs: %w", err)
+		return "", fmt.Errorf("make the directory of this user's labs: %w", err)
 	}
 	var st syscall.Stat_t
 	if err := syscall.Lstat(dir, &st); err != nil {
 		return "", fmt.Errorf("look at %s: %w", dir, err)
 	}
 	if st.Mode&syscall.S_IFMT != syscall.S_IFDIR || int(st.Uid) != os.Getuid() || st.Mode&0o077 != 0 {
-		return "", fmt.Errorf("other users can access the folder %s: remove it, or set XDG_RUNTIME_DIR", dir)
+		return "", fmt.Errorf("other users can access the directory %s: remove it, or set XDG_RUNTIME_DIR", dir)
 	}
 	return dir, nil
 }
@@ -136,7 +136,7 @@ func (h holder) end() error {
 	}
 }
 
-// room is the user's runtime folder, with a lock that all commands share that run inside.
+// room is the user's runtime directory, with a lock that all commands share that run inside.
 type room struct {
 	dir    string
 	lock   *os.File
@@ -147,7 +147,7 @@ func open(ctx context.Context, dir string, c Config) (*room, error) {
 	for {
 		lock, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 		if errors.Is(err, os.ErrNotExist) {
-			// Another command has just removed the last lab, and the folder with it.
+			// Another command has just removed the last lab, and the directory with it.
 			if err := os.MkdirAll(dir, 0o700); err != nil {
 				return nil, err
 			}

@@ -63,7 +63,7 @@ func inside(what string) int {
 		folder, err := os.Getwd()
 		_, err2 := os.Stat("/run/pharos-lab/x")
 		out, err3 := exec.Command("ip", "netns", "add", "t").CombinedOutput()
-		fmt.Printf("uid %d, folder %s %v, lab %v, ip netns %v%s\n", os.Geteuid(), folder, err, err2, err3, out)
+		fmt.Printf("uid %d, directory %s %v, lab %v, ip netns %v%s\n", os.Geteuid(), folder, err, err2, err3, out)
 		exec.Command("ip", "netns", "delete", "t").Run()
 	case "wait":
 		fmt.Println("waits")
@@ -77,7 +77,7 @@ func inside(what string) int {
 	return 0
 }
 
-// user runs this binary as an unprivileged user with a folder of its own.
+// user runs this binary as an unprivileged user with a directory of its own.
 type user struct {
 	binary, runtime, home string
 	credential            *syscall.Credential
@@ -85,7 +85,7 @@ type user struct {
 
 func newUser(t *testing.T) *user {
 	t.Helper()
-	// Not t.TempDir: the folders above that are root's alone.
+	// Not t.TempDir: the directories above that are root's alone.
 	base, err := os.MkdirTemp("", "userns-test-")
 	if err != nil {
 		t.Fatal(err)
@@ -145,7 +145,7 @@ func (u *user) run(t *testing.T, args ...string) (string, int) {
 	return text, code
 }
 
-// traces lists what is left in the user's folder.
+// traces lists what is left in the user's directory.
 func (u *user) traces(t *testing.T) []string {
 	t.Helper()
 	left, err := filepath.Glob(filepath.Join(u.runtime, "*"))
@@ -166,7 +166,7 @@ func TestANamespaceLivesAsLongAsItsLabs(t *testing.T) {
 	if out, code := u.run(t, "create", "inside", "begin"); code != 0 {
 		t.Fatalf("create: %q, exit code %d", out, code)
 	}
-	want := fmt.Sprintf("uid 0, folder %s <nil>, lab <nil>, ip netns <nil>", u.home)
+	want := fmt.Sprintf("uid 0, directory %s <nil>, lab <nil>, ip netns <nil>", u.home)
 	if out, code := u.run(t, "enter", "inside", "look"); code != 0 || out != want {
 		t.Errorf("inside: %q, exit code %d, want %q", out, code, want)
 	}
@@ -248,7 +248,7 @@ func TestAFolderOfSomebodyElseIsRefused(t *testing.T) {
 	if err := os.Chmod(filepath.Join(u.runtime, "pharos-lab"), 0o777); err != nil {
 		t.Fatal(err)
 	}
-	if out, code := u.run(t, "create", "inside", "look"); code != 99 || !strings.Contains(out, "other users can access the folder") {
+	if out, code := u.run(t, "create", "inside", "look"); code != 99 || !strings.Contains(out, "other users can access the directory") {
 		t.Errorf("%q, exit code %d", out, code)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// cache is a folder with a file for each program. Several processes may use it at a time.
+// cache is a directory with a file for each program. Several processes may use it at a time.
 type cache struct {
 	dir   string
 	limit int64 // bytes

@@ -1,4 +1,4 @@
-// Package history stores the reports of drills in a folder, so that people can look at them
+// Package history stores the reports of drills in a directory, so that people can look at them
 // and compare them later. Each report has a file of its own. A file appears only when it is
 // complete, even if the program is killed, and a damaged file does not affect the others.
 package history
@@ -52,7 +52,7 @@ var (
 	ErrNotPruned = errors.New("old reports were not removed from the history")
 )
 
-// Store is a folder of reports.
+// Store is a directory of reports.
 type Store struct {
 	dir       string
 	now       func() time.Time
@@ -60,7 +60,7 @@ type Store struct {
 	keepBytes int64
 }
 
-// DefaultDir returns the default folder for a user's history. By the XDG base directory
+// DefaultDir returns the default directory for a user's history. By the XDG base directory
 // specification, it is below $XDG_STATE_HOME or ~/.local/state. DefaultDir does not create
 // it.
 func DefaultDir(env func(string) string) (string, error) {
@@ -71,19 +71,19 @@ func DefaultDir(env func(string) string) (string, error) {
 	if home := env("HOME"); filepath.IsAbs(home) {
 		return filepath.Join(home, ".local", "state", "pharos", "drills"), nil
 	}
-	return "", errors.New("neither $XDG_STATE_HOME nor $HOME is set: name a folder with --history")
+	return "", errors.New("neither $XDG_STATE_HOME nor $HOME is set: name a directory with --history")
 }
 
-// Open returns the store in a folder. The folder need not exist: Add creates it, and until
+// Open returns the store in a directory. The directory need not exist: Add creates it, and until
 // then the store is empty.
 func Open(dir string) *Store {
 	return &Store{dir: dir, now: time.Now, keep: Keep, keepBytes: KeepBytes}
 }
 
-// Prepare creates the folder. It returns an error if nothing can be stored in it.
+// Prepare creates the directory. It returns an error if nothing can be stored in it.
 func (s *Store) Prepare() error {
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
-		return fmt.Errorf("create the folder for the history of drills: %w", err)
+		return fmt.Errorf("create the directory for the history of drills: %w", err)
 	}
 	if err := unix.Access(s.dir, unix.W_OK|unix.X_OK); err != nil {
 		return fmt.Errorf("cannot store the drill history in %s: %w", s.dir, err)

@@ -21,7 +21,7 @@ import (
 
 var start = time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
 
-// store is one in a folder of the test's own, with a clock that stands.
+// store is one in a directory of the test's own, with a clock that stands.
 func store(t testing.TB) *Store {
 	t.Helper()
 	s := Open(filepath.Join(t.TempDir(), "state", "pharos", "drills"))
@@ -86,7 +86,7 @@ func TestWhatIsKeptIsFoundAgain(t *testing.T) {
 	}
 	info, err := os.Stat(s.dir)
 	if err != nil || info.Mode().Perm() != 0o700 {
-		t.Errorf("the folder is open to others: %v, %v", info.Mode(), err)
+		t.Errorf("the directory is open to others: %v, %v", info.Mode(), err)
 	}
 	file, err := os.Stat(s.file(ids[0]))
 	if err != nil || file.Mode().Perm() != 0o600 {

@@ -1,4 +1,4 @@
-// Package browser starts a real browser for tests in all folders.
+// Package browser starts a real browser for tests in all directories.
 package browser
 
 import (

@@ -1,4 +1,4 @@
-// Package crash kills processes in the middle of their writing, for tests in all folders.
+// Package crash kills processes in the middle of their writing, for tests in all directories.
 package crash
 
 import (
@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// env has the folder in which a process of this package works.
+	// env has the directory in which a process of this package works.
 	env = "PHAROS_TEST_CRASH"
-	// lanes is how many writers one process has, each in a folder of its own. One kill meets each
+	// lanes is how many writers one process has, each in a directory of its own. One kill meets each
 	// at another point, which is quicker than a process for each.
 	lanes = 8
 	// prefix begins the lines in which a process tells what is done.
@@ -27,10 +27,10 @@ const (
 )
 
 // Points runs work in processes that are killed, until work was interrupted at the given number of
-// points. work gets a folder in which it goes on after each kill, and calls done with the name of
+// points. work gets a directory in which it goes on after each kill, and calls done with the name of
 // each thing that it has acknowledged. It must write until it is killed; it returns only an error.
 //
-// After each kill, check looks at the folder, with the names of all that was acknowledged there.
+// After each kill, check looks at the directory, with the names of all that was acknowledged there.
 // The test is started again in each process, so it must do nothing before it calls Points.
 func Points(t *testing.T, points int, work Work, check Check) {
 	t.Helper()

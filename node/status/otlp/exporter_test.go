@@ -348,7 +348,7 @@ func TestTheTroubleOfACollectorEndsWithItsConfiguration(t *testing.T) {
 		go e.Run(ctx, Config{Collector: "https://collector.test", CA: "no certificate"})
 		synctest.Wait()
 		if e.Status().Trouble == "" {
-			t.Error("a collector without an authority is no trouble")
+			t.Error("a collector without a CA is no trouble")
 		}
 		cancel()
 		synctest.Wait()

@@ -117,7 +117,7 @@ func (l *file) rotate(now time.Time) error {
 		name += aside
 	}
 	if err := os.Rename(l.old.path, name); err != nil {
-		return fmt.Errorf("rotate the access log: %w: it needs a folder that the node may write to", err)
+		return fmt.Errorf("rotate the access log: %w: it needs a directory that the node may write to", err)
 	}
 	if err := l.open(); err != nil {
 		return err

@@ -357,7 +357,7 @@ func TestADirectoryOfCertificates(t *testing.T) {
 	}
 	one := New(Source{Directory: bot.live("a.test")}, nil, func() {})
 	if err := keeper.Load(one); err != nil || len(one.Pairs()) != 1 || len(one.Warnings()) > 0 {
-		t.Errorf("a folder of certbot: %v", err)
+		t.Errorf("a directory of certbot: %v", err)
 	}
 	if err := keeper.Load(New(Source{Directory: t.TempDir()}, nil, func() {})); err == nil || !strings.Contains(err.Error(), "has no certificate with its key") {
 		t.Errorf("an empty directory: %v", err)

@@ -150,7 +150,7 @@ func parseAnyVersion(der []byte) (*x509.RevocationList, error) {
 
 // authorityOf returns the number of the CA that has signed a list.
 func authorityOf(crl *x509.RevocationList, authorities []*x509.Certificate) (int, error) {
-	problem := fmt.Errorf("was issued by %s, which is not an authority in client_ca", crl.Issuer)
+	problem := fmt.Errorf("was issued by %s, which is not a CA in client_ca", crl.Issuer)
 	for i, a := range authorities {
 		if !bytes.Equal(a.RawSubject, crl.RawIssuer) {
 			continue

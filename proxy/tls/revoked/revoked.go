@@ -204,8 +204,8 @@ func (l *Lists) Warnings() (all []string) {
 
 // The reasons for which a certificate is refused.
 var (
-	ErrRevoked  = errors.New("the certificate, or that of an authority above it, was revoked")
-	ErrUnlisted = errors.New("the authority that issued the certificate has no revocation list here: add one to client_crl or client_crl_files, and the authority to client_ca")
+	ErrRevoked  = errors.New("the certificate, or that of a CA above it, was revoked")
+	ErrUnlisted = errors.New("the CA that issued the certificate has no revocation list here: add one to client_crl or client_crl_files, and the CA to client_ca")
 )
 
 // Verify is for the field VerifyConnection of [tls.Config], which is called for resumed sessions

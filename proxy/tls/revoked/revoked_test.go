@@ -138,7 +138,7 @@ func TestWhoIsRevoked(t *testing.T) {
 	}{
 		{"one certificate", inPEM(middle.revokes(t, nil, 1)), ErrRevoked, nil, ErrUnlisted},
 		{"lists of two authorities", inPEM(middle.revokes(t, nil, 2), other.revokes(t, nil)), nil, ErrRevoked, nil},
-		{"the authority above", inPEM(middle.revokes(t, nil), root.revokes(t, nil, 100)), ErrRevoked, ErrRevoked, ErrUnlisted},
+		{"the CA above", inPEM(middle.revokes(t, nil), root.revokes(t, nil, 100)), ErrRevoked, ErrRevoked, ErrUnlisted},
 		{"the latest list counts", inPEM(middle.revokes(t, later), middle.revokes(t, nil, 1)), nil, nil, ErrUnlisted},
 		{"a list in parts", inPEM(
 			middle.revokes(t, scope(t, point{Name: asn1.RawValue{Class: 2, Tag: 0, IsCompound: true, Bytes: []byte{0xa0, 0}}}), 1), middle.revokes(t, scope(t, point{Users: true}), 2),
@@ -190,7 +190,7 @@ func TestClientsBelowARevokedAuthority(t *testing.T) {
 	}{
 		{"another authority is revoked", ca, root.revokes(t, nil, 7), nil},
 		{"the issuer is revoked", ca, middle.revokes(t, nil, 100), ErrRevoked},
-		{"the authority above the issuer is revoked", ca, root.revokes(t, nil, 100), ErrRevoked},
+		{"the CA above the issuer is revoked", ca, root.revokes(t, nil, 100), ErrRevoked},
 		{"a namesake of the root has revoked the same number", ca, namesake.revokes(t, nil, 100), nil},
 		{"the revoked authority has a new certificate", slices.Concat(ca, renewed), root.revokes(t, nil, 100), nil},
 		{"both of its certificates are revoked", slices.Concat(ca, renewed), root.revokes(t, nil, 100, 101), ErrRevoked},
@@ -230,7 +230,7 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"broken PEM", []byte("-----BEGIN X509 CRL-----\nMII"), "has PEM that cannot be read"},
 		{"a second list that is cut off", append(inPEM(ca.revokes(t, nil)), inPEM(ca.revokes(t, nil))[:99]...), "block 2 is cut off"},
 		{"broken DER", inPEM(ca.revokes(t, nil)[:50]), "list 1 cannot be read"},
-		{"of another authority", inPEM(ca.revokes(t, nil), other.revokes(t, nil)), "list 2 was issued by CN=other, which is not an authority in client_ca"},
+		{"of another authority", inPEM(ca.revokes(t, nil), other.revokes(t, nil)), "list 2 was issued by CN=other, which is not a CA in client_ca"},
 		{"of a namesake", inPEM(namesake.revokes(t, nil)), "list 1 has no valid signature of CN=ca"},
 		{"by one who must not sign it", inPEM((&authority{&able, unable.key}).revokes(t, nil)), "does not allow it to sign revocation lists"},
 		{"a delta", inPEM(ca.revokes(t, extension(deltaID))), "a delta CRL"},

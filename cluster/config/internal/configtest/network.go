@@ -50,7 +50,7 @@ func (g *generator) vip() config.VIP {
 	return v
 }
 
-// acme returns settings for an authority.
+// acme returns settings for a CA.
 func (g *generator) acme() *config.ACME {
 	a := drawRecord[config.ACME](g)
 	a.TermsAgreed = true

@@ -101,7 +101,7 @@ func TestBadDrillCommandLinesSayWhatIsWrong(t *testing.T) {
 		{"repeat", []string{"run", "drain", "--repeat", "0"}, "--repeat 0"},
 		{"output", []string{"run", "drain", "-o", "xml"}, `--output "xml"`},
 		{"a file nowhere", []string{"run", "drain", "-o", "html", "--out", "/no/such/folder/drill.html"}, "name another file with --out"},
-		{"a folder as a file", []string{"run", "drain", "--out", os.TempDir()}, "this is a folder"},
+		{"a directory as a file", []string{"run", "drain", "--out", os.TempDir()}, "this is a directory"},
 		{"latency of apply as a page", []string{"apply-latency", "-o", "html"}, "must be table or json"},
 		{"a lab and a router", []string{"run", "drain", "--router", "ssh tor1"}, "--router can only be used with --target"},
 		{"target by name", []string{"run", "node-kill", "--target", "http://www.example.com", "--router", "env"}, "not a host name"},

@@ -55,13 +55,13 @@ func (h *historyFlags) keep(d report.Document, stderr io.Writer) report.Document
 		return d
 	}
 	if h.store == nil {
-		fmt.Fprintln(stderr, "the report was not kept: there is no home folder. Name a folder with --history, or use --history off")
+		fmt.Fprintln(stderr, "the report was not kept: there is no home directory. Name a directory with --history, or use --history off")
 		return d
 	}
 	kept, err := h.store.Add(d)
 	switch {
 	case kept.ID == "" || err != nil && !errors.Is(err, history.ErrNotPruned):
-		fmt.Fprintf(stderr, "the report was not kept: %v. Name another folder with --history, or use --history off\n", err)
+		fmt.Fprintf(stderr, "the report was not kept: %v. Name another directory with --history, or use --history off\n", err)
 		return d
 	case err != nil:
 		fmt.Fprintf(stderr, "the report was kept as %s, but %v\n", kept.ID, err)

@@ -43,7 +43,7 @@ func (o *outputFlags) check() error {
 	info, err := os.Stat(file)
 	switch {
 	case err == nil && info.IsDir() && o.file != "":
-		return fmt.Errorf("--out %s: this is a folder: name a file in it", o.file)
+		return fmt.Errorf("--out %s: this is a directory: name a file in it", o.file)
 	case errors.Is(err, fs.ErrNotExist):
 		file, mode = filepath.Dir(file), unix.W_OK|unix.X_OK
 	case err != nil:

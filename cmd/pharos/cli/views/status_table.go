@@ -62,7 +62,7 @@ func (v Status) Table(w io.Writer) {
 		cli.Row(w, "registry", v.Registry.sentence(v.Leader != ""))
 	}
 	if v.CertificateEnds != nil && v.AuthorityEnds != nil {
-		cli.Row(w, "certificate", fmt.Sprintf("until %s, the cluster's authority until %s", v.CertificateEnds.Format(time.DateOnly), v.AuthorityEnds.Format(time.DateOnly)))
+		cli.Row(w, "certificate", fmt.Sprintf("until %s, the cluster's CA until %s", v.CertificateEnds.Format(time.DateOnly), v.AuthorityEnds.Format(time.DateOnly)))
 	}
 	for _, warning := range v.Warnings {
 		cli.Row(w, "WARNING", warning)

@@ -63,7 +63,7 @@ func write(binary, arch, version, file string) error {
 	return os.WriteFile(file, out, 0o644)
 }
 
-// entry is a file of an archive. A name that ends with / is a folder.
+// entry is a file of an archive. A name that ends with / is a directory.
 type entry struct {
 	name string
 	mode int64

@@ -114,7 +114,7 @@ func foldersOf(info *debug.BuildInfo) (map[string]string, error) {
 	return folders, nil
 }
 
-// licenceIn returns the SPDX expression of all licences in a module's folder, with their texts.
+// licenceIn returns the SPDX expression of all licences in a module's directory, with their texts.
 func licenceIn(folder string) (expression, text string, err error) {
 	entries, err := os.ReadDir(folder)
 	if err != nil {

@@ -56,7 +56,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} knows no leader. It serves on, but the configuration cannot be changed there."
-          runbook: "Bring back enough nodes for a majority, and the connections between them (TCP 7443). If nodes are lost for good, see `pharos recover --help`."
+          runbook: "Bring back enough nodes for a majority, and the connections between them (TCP 7443). If nodes are lost permanently, see `pharos recover --help`."
 
       - alert: PharosConfigurationNotApplied
         expr: pharos_configuration_failed{job="pharos"} == 1 or pharos_needs_upgrade{job="pharos"} == 1
