@@ -74,7 +74,7 @@ func testGrace(t *testing.T, n1 *live) {
 	if _, stderr, code := rotate(); code != cli.ExitFailed || !strings.Contains(stderr, "these operators become invalid when the old CA is retired: ann;") || !strings.Contains(stderr, "--grace 168h") {
 		t.Fatalf("without --grace: exit code %d, %s", code, stderr)
 	}
-	if stdout, stderr, code := rotate("--grace", "10h"); code != 0 || !strings.Contains(stdout, "All members trust the new authority") {
+	if stdout, stderr, code := rotate("--grace", "10h"); code != 0 || !strings.Contains(stdout, "All members trust the new CA") {
 		t.Fatalf("with a grace: exit code %d, %s%s", code, stdout, stderr)
 	}
 	if both := n1.must(t, "", "ca"); strings.Count(both, "BEGIN CERTIFICATE") != 2 {

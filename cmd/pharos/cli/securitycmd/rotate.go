@@ -258,7 +258,7 @@ leaked. You can change the grace period before it ends.`)
 
 // waitsUntil says when the new CA takes over, if that is later.
 func waitsUntil(w io.Writer, until time.Time) {
-	fmt.Fprintf(w, `All members trust the new authority, and use it from %s on. Until then:
+	fmt.Fprintf(w, `All members trust the new CA, and use it from %s on. Until then:
 - create new certificates for operators with "pharos operator create"; "pharos operator list" shows which ones will stop working
 - create new tokens with "pharos token create --role"
 - give clients of the HTTP API the output of "pharos ca", which has both authorities
