@@ -138,18 +138,13 @@ func Names() []string {
 func (b *box) measure(ctx context.Context, c benchCase) (Outcome, error) {
 	out := Outcome{Case: c.name, Unit: c.unit, Limit: c.limit}
 	samples := map[string][]Sample{}
-	if err := b.makeTLS(c); err != nil {
+	b, err := b.forCase(ctx, c)
+	defer b.end()
+	if err != nil {
 		return out, err
 	}
 	if err := b.setRate(ctx, c); err != nil {
 		return out, err
-	}
-	if c.content == scripted {
-		php, err := b.startPHP(ctx)
-		if err != nil {
-			return out, err
-		}
-		defer php.End()
 	}
 	rounds := b.o.Rounds
 	if c.pools > 0 {

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"time"
@@ -21,10 +22,16 @@ type benchCase struct {
 	splice  bool     // use splicing in HAProxy, which is better for large TCP transfers
 	rsa     bool     // The certificate has a key of RSA-2048 instead of ECDSA P-256.
 	proxied bool     // The servers of HTTP get a PROXY header.
-	content content  // empty: bodies are passed on
 	only    []string // proxies to measure; nil: all
 	idle    int      // number of idle connections whose memory is measured; 0: none
 	stalled bool     // These connections stop reading in the middle of a download.
+
+	// prepare writes the case's files (box.file; the servers' root is www) and starts its own servers (box.server, or a
+	// function in box.stop). It runs once, before the first round. It may be nil.
+	prepare func(ctx context.Context, b *box) error
+	// configure returns what the case adds to each proxy's configuration. Each proxy has its own b.vip. It may be nil.
+	configure      func(b *box) settings
+	installedPeers bool // The case needs a module that only the machine's own HAProxy or nginx has.
 
 	// These are for cases that measure how cost grows with the configuration: see sized.
 	pools     int           // The configuration has this many pools. It is 0 in all other cases.
@@ -67,6 +74,12 @@ func (c benchCase) memoryGoal() int64 {
 	return 8 << 10
 }
 
+// These are values of benchCase.only.
+var (
+	withoutHAProxy = []string{"pharos", "nginx"}
+	withoutNginx   = []string{"pharos", "haproxy"}
+)
+
 // cases returns all cases with the goals for Pharos. These are the project's own, beside the
 // newest HAProxy and nginx.
 func cases() []benchCase {
@@ -74,25 +87,19 @@ func cases() []benchCase {
 	single := wrk{port: httpPort, path: "/small", connections: 1}
 	large := wrk{port: httpPort, path: "/16k", connections: 64}
 	overTLS := func(w wrk) wrk { w.port, w.secure = httpsPort, true; return w }
-	withoutHAProxy := []string{"pharos", "nginx"}
 	all := []benchCase{
 		{name: "http-small", unit: "requests", cores: 2, load: small, limit: 0.80},
 		{name: "http-16k", unit: "requests", cores: 2, load: large, limit: 0.65},
 		{name: "http-small-1core", unit: "requests", cores: 1, load: small, limit: 0.80},
 		{name: "http-16k-1core", unit: "requests", cores: 1, load: large, limit: 0.65},
-		{name: "http-cookie", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/route2/small", connections: 64, cookie: "SERVERID=s0"}, limit: 0.9, only: []string{"pharos", "haproxy"}},
+		{name: "http-cookie", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/route2/small", connections: 64, cookie: "SERVERID=s0"}, limit: 0.9, only: withoutNginx},
 		{name: "http-1m", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/1m", connections: 16}, limit: 0.80, splice: true},
 		{name: "http-many", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 2000}},
-		{name: "http-send-proxy", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 1000}, proxied: true, only: []string{"pharos", "haproxy"}},
+		{name: "http-send-proxy", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 1000}, proxied: true, only: withoutNginx},
 		{name: "http-upload", unit: "requests", cores: 2, load: h2load{port: httpPort, path: "/upload", connections: 32, http1: true, body: "64k"}},
 		{name: "http-upload-1m", unit: "requests", cores: 2, load: h2load{port: httpPort, path: "/upload", connections: 16, http1: true, body: "1m"}, splice: true},
 		{name: "http-server-close", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/close", connections: 64}},
 		{name: "http-fields", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 64, agent: browser, cookie: "session=" + strings.Repeat("x", 3000)}},
-		{name: "http-gzip", unit: "requests", cores: 2, load: wrk{port: httpPort, path: contentPath, connections: 64, accept: "gzip"}, content: compressed},
-		{name: "http-cache", unit: "requests", cores: 2, load: wrk{port: httpPort, path: contentPath, connections: 64}, content: cached},
-		{name: "http-files", unit: "requests", cores: 2, load: wrk{port: httpPort, path: contentPath, connections: 64}, content: fromDisk, only: withoutHAProxy},
-		{name: "http-fastcgi", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/page/index.php", connections: 64}, content: scripted, only: withoutHAProxy},
-		{name: "http-robots", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 64, agent: browser}, content: refusingRobots},
 		{name: "http-single", unit: "requests", cores: 2, load: single, p50: 1.25},
 		{name: "http-half", unit: "requests", cores: 2, load: h2load{port: httpPort, path: "/small", connections: 32, http1: true}, half: true, p99: 1},
 		{name: "http-connect", unit: "connections", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 64, close: true}, limit: 0.85},
@@ -126,5 +133,9 @@ func cases() []benchCase {
 			all[i].p99 = 1
 		}
 	}
-	return append(all, sizedCases()...)
+	return slices.Concat(
+		all,
+		contentCases(),
+		sizedCases(),
+	)
 }

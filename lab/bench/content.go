@@ -11,17 +11,17 @@ import (
 	"strings"
 )
 
-// content is what the proxies do beside passing requests on. Most kinds concern the text at contentPath.
-type content string
-
-// The kinds of content.
-const (
-	compressed     content = "compressed" // by gzip, for each request, to a similar size: HAProxy has one level only
-	cached         content = "cached"     // in memory, or nginx' way: in files that stay there
-	fromDisk       content = "from disk"  // files of the proxy's own, without a server
-	scripted       content = "scripted"   // PHP-FPM answers with 128 bytes, and each request has its own connection to it.
-	refusingRobots content = "guarded"    // The proxies refuse each client whose User-Agent has the name of one of the robots.
-)
+// contentCases returns the cases in which the proxies do more than forward requests.
+func contentCases() []benchCase {
+	page := wrk{port: httpPort, path: contentPath, connections: 64}
+	return []benchCase{
+		{name: "http-gzip", unit: "requests", cores: 2, load: wrk{port: httpPort, path: contentPath, connections: 64, accept: "gzip"}, configure: compressed},
+		{name: "http-cache", unit: "requests", cores: 2, load: page, configure: cached},
+		{name: "http-files", unit: "requests", cores: 2, load: page, configure: fromDisk, only: withoutHAProxy},
+		{name: "http-fastcgi", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/page/index.php", connections: 64}, prepare: startPHP, configure: scripted, only: withoutHAProxy},
+		{name: "http-robots", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 64, agent: browser}, configure: refusingRobots},
+	}
+}
 
 const contentPath = "/page/text"
 
@@ -39,26 +39,20 @@ func writeContent(www string) error {
 
 const phpAddress = "127.0.0.1:9041"
 
-// startPHP starts the server for the content scripted.
-func (b *box) startPHP(ctx context.Context) (*Process, error) {
+// startPHP starts the server for scripted.
+func startPHP(ctx context.Context, b *box) error {
 	programs, _ := filepath.Glob("/usr/sbin/php-fpm*")
 	if len(programs) == 0 {
-		return nil, errors.New("PHP-FPM is not installed: install the Debian package php-fpm")
+		return errors.New("PHP-FPM is not installed: install the Debian package php-fpm")
 	}
 	if _, err := b.file("www/page/index.php", "<?php echo str_repeat('x', 128);"); err != nil {
-		return nil, err
+		return err
 	}
 	config, err := b.file("fpm.conf", fmt.Sprintf("[global]\nerror_log = %s/fpm.err\n[www]\npm = static\npm.max_children = 4\nlisten = %s\n", b.dir, phpAddress))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	p, err := b.start("php", "0,1", programs[0], "--nodaemonize", "--no-php-ini", "--allow-to-run-as-root", "--fpm-config", config)
-	if err == nil {
-		if err = p.Listening(ctx, phpAddress); err != nil {
-			p.End()
-		}
-	}
-	return p, err
+	return b.server(ctx, "php", phpAddress, programs[0], "--nodaemonize", "--no-php-ini", "--allow-to-run-as-root", "--fpm-config", config)
 }
 
 // browser is the User-Agent of a client that is no robot, so a proxy has to rule out each name.
@@ -75,63 +69,57 @@ func robots() []string {
 	return names
 }
 
-// haproxyContent returns a section of its own, and lines for the frontend and for each backend.
-func haproxyContent(c content) (section, frontend, backend string) {
-	switch c {
-	case refusingRobots:
-		for names := range slices.Chunk(robots(), 50) { // A line may have 64 words.
-			frontend += "  acl robot req.fhdr(user-agent) -i -m sub " + strings.Join(names, " ") + "\n"
-		}
-		return "", frontend + "  http-request deny if robot\n", ""
-	case compressed:
-		return "", "  compression algo gzip\n  compression type text/plain\n", ""
-	case cached:
-		return "cache c\n  total-max-size 64\n  max-age 600\n", "", "  http-request cache-use c\n  http-response cache-store c\n"
+// refusingRobots refuses each client whose User-Agent has the name of one of the robots.
+func refusingRobots(*box) (s settings) {
+	for names := range slices.Chunk(robots(), 100) {
+		s.pharos.routes += fmt.Sprintf("      - {name: %s, headers: [{name: User-Agent, regex: '(?i).*(%s).*'}], respond: {status: 403}}\n", names[0], strings.Join(names, "|"))
 	}
-	return "", "", ""
+	for names := range slices.Chunk(robots(), 50) { // A line may have 64 words.
+		s.haproxy.frontend += "  acl robot req.fhdr(user-agent) -i -m sub " + strings.Join(names, " ") + "\n"
+	}
+	s.haproxy.frontend += "  http-request deny if robot\n"
+	for names := range slices.Chunk(robots(), 250) { // A word may have 4,096 bytes.
+		s.nginx.server += `    if ($http_user_agent ~* "` + strings.Join(names, "|") + `") { return 403; }` + "\n"
+	}
+	return s
 }
 
-// nginxContent returns lines for the part http, and for the server.
-func nginxContent(c content, dir string) (http, server string) {
-	switch c {
-	case refusingRobots:
-		for names := range slices.Chunk(robots(), 250) { // A word may have 4,096 bytes.
-			server += `    if ($http_user_agent ~* "` + strings.Join(names, "|") + `") { return 403; }` + "\n"
-		}
-		return "", server
-	case compressed:
-		return "", "    gzip on; gzip_comp_level 6; gzip_types text/plain; gzip_proxied any;\n"
-	case cached:
-		return fmt.Sprintf("  proxy_cache_path %s/cache keys_zone=c:10m;\n", dir), "    proxy_cache c;\n"
-	case scripted: // These are the variables that Pharos sends.
-		server = fmt.Sprintf("    location /page/ { root %s/www; fastcgi_pass %s; fastcgi_param SCRIPT_FILENAME $document_root$fastcgi_script_name;\n", dir, phpAddress)
-		for name := range strings.FieldsSeq("query_string request_method content_type content_length request_uri document_uri document_root server_protocol remote_addr remote_port server_addr server_port server_name") {
-			server += fmt.Sprintf("      fastcgi_param %s $%s;\n", strings.ToUpper(name), name)
-		}
-		return "", server + "      fastcgi_param SCRIPT_NAME $fastcgi_script_name; fastcgi_param REQUEST_SCHEME $scheme; fastcgi_param GATEWAY_INTERFACE CGI/1.1;\n" +
-			"      fastcgi_param SERVER_SOFTWARE nginx; fastcgi_param REDIRECT_STATUS 200; }\n"
-	case fromDisk:
-		return "  open_file_cache max=10;\n", fmt.Sprintf("    location /page/ { root %s/www; }\n", dir)
-	}
-	return "", ""
+// compressed compresses each response with gzip, to a similar size: HAProxy has one level only.
+func compressed(*box) (s settings) {
+	s.pharos.routes = "      - {name: page, path: /page, pool: p0, compress: {encodings: [gzip]}}\n"
+	s.haproxy.frontend = "  compression algo gzip\n  compression type text/plain\n"
+	s.nginx.server = "    gzip on; gzip_comp_level 6; gzip_types text/plain; gzip_proxied any;\n"
+	return s
 }
 
-// pharosContent returns the routes that serve a kind of content.
-func pharosContent(c content, dir string) (routes string) {
-	switch c {
-	case refusingRobots:
-		for names := range slices.Chunk(robots(), 100) {
-			routes += fmt.Sprintf("      - {name: %s, headers: [{name: User-Agent, regex: '(?i).*(%s).*'}], respond: {status: 403}}\n", names[0], strings.Join(names, "|"))
-		}
-		return routes
-	case compressed:
-		return "      - {name: page, path: /page, pool: p0, compress: {encodings: [gzip]}}\n"
-	case cached:
-		return "      - {name: page, path: /page, pool: p0, cache: {}}\n"
-	case scripted:
-		return fmt.Sprintf("      - {name: page, path: /page, pool: php, fastcgi: {root: %s/www}}\n", dir)
-	case fromDisk:
-		return fmt.Sprintf("      - {name: page, path: /page, files: {root: %s/www/page}}\n", dir)
+// cached caches responses in memory or, in nginx, in files that stay there.
+func cached(b *box) (s settings) {
+	s.pharos.routes = "      - {name: page, path: /page, pool: p0, cache: {}}\n"
+	s.haproxy.sections = "cache c\n  total-max-size 64\n  max-age 600\n"
+	s.haproxy.backend = "  http-request cache-use c\n  http-response cache-store c\n"
+	s.nginx.http = fmt.Sprintf("  proxy_cache_path %s/cache keys_zone=c:10m;\n", b.dir)
+	s.nginx.server = "    proxy_cache c;\n"
+	return s
+}
+
+// fromDisk serves files of the proxy's own, without a server.
+func fromDisk(b *box) (s settings) {
+	s.pharos.routes = fmt.Sprintf("      - {name: page, path: /page, files: {root: %s/www/page}}\n", b.dir)
+	s.nginx.http = "  open_file_cache max=10;\n"
+	s.nginx.server = fmt.Sprintf("    location /page/ { root %s/www; }\n", b.dir)
+	return s
+}
+
+// scripted has PHP-FPM answer with 128 bytes. Each request has its own connection to it.
+func scripted(b *box) (s settings) {
+	s.pharos.routes = fmt.Sprintf("      - {name: page, path: /page, pool: php, fastcgi: {root: %s/www}}\n", b.dir)
+	s.pharos.pools = fmt.Sprintf("  - {name: php, servers: [{name: s0, address: %q}]}\n", phpAddress)
+	// These are the variables that Pharos sends.
+	s.nginx.server = fmt.Sprintf("    location /page/ { root %s/www; fastcgi_pass %s; fastcgi_param SCRIPT_FILENAME $document_root$fastcgi_script_name;\n", b.dir, phpAddress)
+	for name := range strings.FieldsSeq("query_string request_method content_type content_length request_uri document_uri document_root server_protocol remote_addr remote_port server_addr server_port server_name") {
+		s.nginx.server += fmt.Sprintf("      fastcgi_param %s $%s;\n", strings.ToUpper(name), name)
 	}
-	return ""
+	s.nginx.server += "      fastcgi_param SCRIPT_NAME $fastcgi_script_name; fastcgi_param REQUEST_SCHEME $scheme; fastcgi_param GATEWAY_INTERFACE CGI/1.1;\n" +
+		"      fastcgi_param SERVER_SOFTWARE nginx; fastcgi_param REDIRECT_STATUS 200; }\n"
+	return s
 }

@@ -22,7 +22,8 @@ type h2load struct {
 	streams     int // concurrent streams on each connection; 0: one
 	secure      bool
 	http1       bool
-	body        string // Each request posts this file of the servers. If it is empty, requests have no body.
+	body        string   // Each request posts this file of the servers. If it is empty, requests have no body.
+	headers     []string // further headers, as "Name: value"
 }
 
 var (
@@ -48,6 +49,9 @@ func (h h2load) run(ctx context.Context, b *box, cores string, d time.Duration) 
 	}
 	if h.body != "" {
 		args = append(args, "--data", filepath.Join(b.dir, "www", h.body))
+	}
+	for _, header := range h.headers {
+		args = append(args, "-H", header)
 	}
 	if b.rate > 0 {
 		args = append(args, "--rps", fmt.Sprintf("%.1f", b.rate/float64(h.connections)))

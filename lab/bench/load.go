@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"sync"
@@ -34,10 +35,12 @@ type wrk struct {
 	path        string
 	connections int
 	secure      bool
-	close       bool   // a new connection for each request
-	cookie      string // cookie in each request
-	accept      string // the encoding of bodies that each request accepts; empty: none
-	agent       string // the User-Agent of each request; empty: none
+	close       bool     // a new connection for each request
+	cookie      string   // cookie in each request
+	accept      string   // the encoding of bodies that each request accepts; empty: none
+	agent       string   // the User-Agent of each request; empty: none
+	headers     []string // further headers, as "Name: value"
+	script      string   // name of a Lua script in the box's directory, for requests that differ or have a body; empty: none
 }
 
 var (
@@ -64,6 +67,12 @@ func (w wrk) run(ctx context.Context, b *box, cores string, d time.Duration) (Sa
 		if h.value != "" {
 			args = append(args, "-H", h.name+": "+h.value)
 		}
+	}
+	for _, h := range w.headers {
+		args = append(args, "-H", h)
+	}
+	if w.script != "" {
+		args = append(args, "-s", filepath.Join(b.dir, w.script))
 	}
 	args = append(args, fmt.Sprintf("%s://%s:%d%s", scheme, b.vip, w.port, w.path))
 	cmd := exec.CommandContext(ctx, "taskset", args...)

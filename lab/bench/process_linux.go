@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -73,9 +72,7 @@ func (b *box) addVIP() error {
 }
 
 func (b *box) close() {
-	for _, stop := range slices.Backward(b.stop) {
-		stop()
-	}
+	b.end()
 	_ = os.RemoveAll(b.dir)
 }
 

@@ -79,12 +79,7 @@ http {
 	if err != nil {
 		return err
 	}
-	p, err := b.start("servers", "0,1", "nginx", "-c", config)
-	if err != nil {
-		return err
-	}
-	b.stop = append(b.stop, p.End)
-	return p.Listening(ctx, fmt.Sprintf("127.0.0.1:%d", backends[0]))
+	return b.server(ctx, "servers", fmt.Sprintf("127.0.0.1:%d", backends[0]), "nginx", "-c", config)
 }
 
 // All proxies have the same settings: ten routes to three pools of the three servers, health
@@ -92,11 +87,12 @@ http {
 
 func startHAProxy(_ context.Context, b *box, c benchCase, cores string) (*Process, error) {
 	var s strings.Builder
+	own := c.settings(b).haproxy
 	fmt.Fprintf(&s, `global
   nbthread %d
   maxconn %d
   log stdout format raw local0
-defaults
+%sdefaults
   mode http
   log global
   option httplog
@@ -104,18 +100,17 @@ defaults
   timeout connect 2s
   timeout client 60s
   timeout server 60s
-`, c.cores, max(7000, min(c.idle, b.idle("haproxy"))+100))
+`, c.cores, max(7000, min(c.idle, b.idle("haproxy"))+100), own.global)
 	if c.splice {
 		s.WriteString("  option splice-auto\n")
 	}
-	section, frontend, backend := haproxyContent(c.content)
-	s.WriteString(section)
-	ports := backends
+	s.WriteString(own.sections)
+	ports, backend := backends, own.backend
 	if c.proxied {
 		ports, backend = proxiedBackends, backend+"  default-server send-proxy-v2\n"
 	}
-	fmt.Fprintf(&s, "frontend http\n  bind %[1]s:%[2]d backlog 4096\n  bind %[1]s:%[3]d backlog 4096 ssl crt %[4]s curves %[5]s alpn h2,http/1.1\n", b.vip, httpPort, httpsPort, b.tls.both, c.curves())
-	s.WriteString(frontend)
+	fmt.Fprintf(&s, "frontend http\n  bind %[1]s:%[2]d backlog 4096\n  bind %[1]s:%[3]d backlog 4096 ssl crt %[4]s curves %[5]s alpn h2,http/1.1 %[6]s\n", b.vip, httpPort, httpsPort, b.tls.both, c.curves(), own.bind)
+	s.WriteString(own.frontend)
 	for i := range 9 {
 		fmt.Fprintf(&s, "  use_backend p%d if { path_beg /route%d/ }\n", i%3, i)
 	}
@@ -146,16 +141,16 @@ defaults
 
 func startNginx(_ context.Context, b *box, c benchCase, cores string) (*Process, error) {
 	var s strings.Builder
+	own := c.settings(b).nginx
 	fmt.Fprintf(&s, `daemon off; user root; worker_processes %[2]d; pcre_jit on; pid %[1]s/nginx.pid; error_log %[1]s/nginx.err; 
 load_module %[6]s/usr/lib/nginx/modules/ngx_stream_module.so;
-events { worker_connections %[3]d; }
+%[8]sevents { worker_connections %[3]d; }
 http {
   access_log %[1]s/nginx.access combined buffer=32k; client_body_buffer_size 1m; keepalive_requests 1000000000; keepalive_timeout 75s;
   client_body_temp_path %[1]s/n1; proxy_temp_path %[1]s/n2; fastcgi_temp_path %[1]s/n3; uwsgi_temp_path %[1]s/n4; scgi_temp_path %[1]s/n5;
   ssl_certificate %[4]s; ssl_certificate_key %[5]s; ssl_protocols TLSv1.2 TLSv1.3; ssl_ecdh_curve %[7]s; http2_max_requests 1000000000;
-`, b.dir, c.cores, max(8000, c.idle+100), b.tls.chainFile, b.tls.keyFile, b.o.Peers, c.curves())
-	http, server := nginxContent(c.content, b.dir)
-	s.WriteString(http)
+`, b.dir, c.cores, max(8000, c.idle+100), b.tls.chainFile, b.tls.keyFile, b.o.Peers, c.curves(), own.main)
+	s.WriteString(own.http)
 	for i := range 3 {
 		fmt.Fprintf(&s, "  upstream p%d {\n", i)
 		for _, port := range backends {
@@ -164,7 +159,7 @@ http {
 		fmt.Fprintf(&s, "    keepalive %d; keepalive_requests 1000000000;\n  }\n", c.idleServerConns())
 	}
 	fmt.Fprintf(&s, "  server {\n    listen %[1]s:%[2]d backlog=4096;\n    listen %[1]s:%[3]d backlog=4096 ssl http2;\n    proxy_http_version 1.1; proxy_set_header Connection \"\"; proxy_set_header Host $host; proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;\n", b.vip, httpPort, httpsPort)
-	s.WriteString(server)
+	s.WriteString(own.server)
 	for i := range 9 {
 		fmt.Fprintf(&s, "    location /route%d/ { proxy_pass http://p%d; }\n", i, i%3)
 	}
@@ -180,7 +175,7 @@ http {
 	fmt.Fprintf(&s, "  }\n  server { listen %[1]s:%[2]d backlog=4096; proxy_pass t; }\n  server { listen %[1]s:%[3]d backlog=4096 ssl; ssl_certificate %[4]s; ssl_certificate_key %[5]s; ssl_ecdh_curve X25519:prime256v1; proxy_pass t; }\n",
 		b.vip, tcpPort, tcpsPort, b.tls.chainFile, b.tls.keyFile)
 	_, udp := b.udpListeners(c)
-	s.WriteString(udp + "}\n")
+	s.WriteString(udp + own.stream + "}\n")
 	config, err := b.file("nginx.conf", s.String())
 	if err != nil {
 		return nil, err
@@ -191,7 +186,7 @@ http {
 // startPharos starts a build of Pharos.
 func startPharos(binary string) func(context.Context, *box, benchCase, string) (*Process, error) {
 	return func(ctx context.Context, b *box, c benchCase, cores string) (*Process, error) {
-		p, dir, err := b.node(ctx, binary, cores)
+		p, dir, err := b.node(ctx, binary, cores, c.settings(b).pharos.node)
 		if err != nil {
 			return nil, err
 		}
@@ -210,8 +205,8 @@ func startPharos(binary string) func(context.Context, *box, benchCase, string) (
 // nodeAddress is the next hop that the node tells its routers, none of which exists.
 const nodeAddress = "192.0.2.1"
 
-// node makes a node without a configuration, and starts it. It also returns the node's directory.
-func (b *box) node(ctx context.Context, binary, cores string) (p *Process, dir string, err error) {
+// node makes a node without a configuration, and starts it with further keys in its node file. It also returns the node's directory.
+func (b *box) node(ctx context.Context, binary, cores, keys string) (p *Process, dir string, err error) {
 	if dir, err = os.MkdirTemp(b.dir, "pharos-"); err != nil {
 		return nil, "", err
 	}
@@ -219,9 +214,10 @@ func (b *box) node(ctx context.Context, binary, cores string) (p *Process, dir s
 		return nil, "", err
 	}
 	if b.o.Engine != "" {
-		if err := appendTo(filepath.Join(dir, "pharos.yaml"), "engine: "+b.o.Engine+"\n"); err != nil {
-			return nil, "", err
-		}
+		keys += "engine: " + b.o.Engine + "\n"
+	}
+	if err := appendTo(filepath.Join(dir, "pharos.yaml"), keys); err != nil {
+		return nil, "", err
 	}
 	p, err = b.serve(ctx, binary, cores, dir)
 	return p, dir, err
@@ -250,13 +246,14 @@ func command(ctx context.Context, binary, dir string, args ...string) error {
 
 func (b *box) pharosConfig(c benchCase) string {
 	var s strings.Builder
+	own := c.settings(b).pharos
 	fmt.Fprintf(&s, "vips:\n  - {name: bench, addresses: [%s]}\n", b.vip)
 	fmt.Fprintf(&s, "certificates:\n  - {name: bench, chain: %q, key: %q}\nlisteners:\n", b.tls.chain, b.tls.key)
-	fmt.Fprintf(&s, "  - name: http\n    vip: bench\n    port: %d\n    protocol: http\n%s%s", httpPort, pharosRoutes(), pharosContent(c.content, b.dir))
-	fmt.Fprintf(&s, "  - name: https\n    vip: bench\n    port: %d\n    protocol: https\n    tls: {certificates: [bench]}\n%s", httpsPort, pharosRoutes())
+	fmt.Fprintf(&s, "  - name: http\n    vip: bench\n    port: %d\n    protocol: http\n%s", httpPort, own.listener+pharosRoutes()+own.routes)
+	fmt.Fprintf(&s, "  - name: https\n    vip: bench\n    port: %d\n    protocol: https\n    tls:\n      certificates: [bench]\n%s", httpsPort, own.tls+own.listener+pharosRoutes()+own.routes)
 	fmt.Fprintf(&s, "  - {name: grpc, vip: bench, port: %d, protocol: http, pool: g}\n", grpcPort)
 	udp, _ := b.udpListeners(c)
-	s.WriteString(udp)
+	s.WriteString(udp + own.listeners)
 	fmt.Fprintf(&s, "  - {name: tcps, vip: bench, port: %d, protocol: tcp, pool: t, access_log: true, tls: {certificates: [bench]}}\n", tcpsPort)
 	fmt.Fprintf(&s, "  - {name: tcp, vip: bench, port: %d, protocol: tcp, pool: t, access_log: true}\npools:\n", tcpPort)
 	pool := func(name, options string, ports []int) {
@@ -274,9 +271,7 @@ func (b *box) pharosConfig(c benchCase) string {
 	pool("p2", asked+"    persistence: {cookie: SERVERID, format: plain}\n", ports)
 	pool("g", "    health_check: {interval: 2s}\n    http2: true\n", grpcBackends)
 	pool("t", "    health_check: {interval: 2s}\n", backends)
-	if c.content == scripted {
-		fmt.Fprintf(&s, "  - {name: php, servers: [{name: s0, address: %q}]}\n", phpAddress)
-	}
+	s.WriteString(own.pools + own.top)
 	return s.String()
 }
 

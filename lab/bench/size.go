@@ -218,7 +218,7 @@ func (b *box) sizedTurn(ctx context.Context, c benchCase, p proxy) (Sample, erro
 	if p.name == "haproxy" {
 		return b.haproxyAtRest(ctx, c.pools, servers)
 	}
-	running, dir, err := b.node(ctx, p.binary, "0,1")
+	running, dir, err := b.node(ctx, p.binary, "0,1", "")
 	if err != nil {
 		return Sample{}, err
 	}
