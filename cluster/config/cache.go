@@ -6,7 +6,7 @@ import (
 )
 
 // Cache is a shared HTTP cache (RFC 9111) in the memory of each node. It serves responses for as long as the server
-// allows. The caches of all routes together use at most a quarter of the node's memory, and evict the least recently
+// allows. The caches of all routes together use at most a quarter of the node's memory, and evict the least
 // used responses first.
 //
 // Responses with Set-Cookie or X-Accel-Expires: 0 are not stored. X-Accel-Expires and CDN-Cache-Control can shorten a

@@ -21,7 +21,7 @@ func TestWhatCountsAsAnErrorOrARefusal(t *testing.T) {
 	web.Latency, web.Total.Buckets[2], web.Out = (&meter.Latencies{40: 110}).Pack(), 110, 5000
 	web.Refused = 7
 	var light meter.Light
-	light.Request(&meter.Request{First: time.Millisecond, Out: 5000})
+	light.Request(0, &meter.Request{First: time.Millisecond, Out: 5000})
 	tcp.Total.Buckets[9], tcp.In = 40, 300
 	ps := proxy.Status{
 		Connections: 9,

@@ -60,7 +60,7 @@ func TestPercentilesAreWithinTenPercent(t *testing.T) {
 		history, latencies := timeseries.New(now), drawLatencies(rng)
 		for i, d := range latencies {
 			whole.Request(i%3, &meter.Request{Status: 200, First: d})
-			light.Request(&meter.Request{Status: 200, First: d})
+			light.Request(0, &meter.Request{Status: 200, First: d})
 			trial.Note(false, d)
 			if rng.IntN(20) == 0 {
 				now = now.Add(timeseries.Step)

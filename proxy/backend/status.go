@@ -109,12 +109,10 @@ func (s *servedPool) status(servers bool) PoolStatus {
 			Created:         m.Created,
 			InFlight:        int(m.InFlight.Load()) + ps.Removed[m.Address],
 			Connections:     m.Connections.Load(),
+			Responses:       m.Traffic.Responses(),
 			Traffic:         &m.Traffic,
 		}
 		delete(ps.Removed, m.Address)
-		for class := range server.Responses {
-			server.Responses[class] = m.Responses[class].Load()
-		}
 		if h.Ejected > 0 {
 			server.EjectedUntil = time.Now().Add(h.Ejected - pool.Now())
 		}

@@ -337,7 +337,7 @@ func (p *packets) end(f *flow, why reason) {
 	f.waits.forget(&p.spare)
 	lasted := p.now.Sub(f.began)
 	if f.pick.server != nil {
-		f.pick.server.Traffic.Stream(lasted, f.bytesIn, f.bytesOut)
+		f.pick.server.Traffic.Stream(0, lasted, f.bytesIn, f.bytesOut)
 	}
 	p.hangUp(f, pool.OK)
 	f.pool.Limits.Leave(p.clock)

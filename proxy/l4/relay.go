@@ -290,14 +290,14 @@ func (r *relay) end(why reason) {
 	r.phase = over
 	lasted := r.crew.loop.Now() - r.start
 	if r.pick.server != nil {
-		r.pick.server.Traffic.Stream(lasted, r.client.bytes, r.server.bytes)
+		r.pick.server.Traffic.Stream(r.crew.number, lasted, r.client.bytes, r.server.bytes)
 	}
 	r.crew.loop.Disarm(&r.timer)
 	r.leave(kind)
 	if why != noReason {
 		r.l.Failed.Add(1)
 	}
-	r.l.Requests.Add(1)
+	r.l.Requests.Inc(r.crew.number)
 	r.l.Tally.Note(why.isError(), 0)
 	r.l.Ended.Add(why.String())
 	r.l.Traffic.Stream(r.crew.number, lasted, r.client.bytes, r.server.bytes)

@@ -26,7 +26,7 @@ func (ac *accounting) count(failed bool) {
 	if x.isCopy {
 		return
 	}
-	x.l.Requests.Add(1)
+	x.l.Requests.Inc(x.w.number)
 	if failed {
 		x.l.Failed.Add(1)
 	}
@@ -112,14 +112,13 @@ func (a *attempt) measure(o *pool.Outcome) {
 		r.First, r.In, r.Out = o.Latency, x.request.bytes, x.answer.bytes
 	}
 	x.admission.pool.Traffic.Request(x.w.number, &r)
-	a.server.Responses[meter.ClassOf(o.Status)].Add(1)
-	a.server.Traffic.Request(&r)
+	a.server.Traffic.Request(x.w.number, &r)
 }
 
 // refused counts and logs a request that could not be read, or that was refused before its head was
 // parsed.
 func (w *worker) refused(l *listener.Listener, peer netip.AddrPort, status int, detail, protocol string) {
-	l.Requests.Add(1)
+	l.Requests.Inc(w.number)
 	l.Failed.Add(1)
 	l.Ended.Add(reason.OfStatus(status).Word)
 	l.Unrouted.Request(w.number, &meter.Request{Status: status, First: meter.Unknown, Total: meter.Unknown})

@@ -110,7 +110,7 @@ func TestTheServersRecordHasTheResponseThatAStepRefuses(t *testing.T) {
 			t.Errorf("the client got %q", got)
 		}
 		s := r.pool.Members()[0]
-		if good, failed := s.Responses[meter.ClassOf(200)].Load(), s.Responses[meter.ClassOf(503)].Load(); good != 1 || failed != 0 {
+		if good, failed := s.Traffic.Responses()[meter.ClassOf(200)], s.Traffic.Responses()[meter.ClassOf(503)]; good != 1 || failed != 0 {
 			t.Errorf("the server has %d good responses and %d failed ones", good, failed)
 		}
 		r.settled(t)

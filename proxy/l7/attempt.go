@@ -165,7 +165,7 @@ func (a *attempt) send() {
 	x.become(awaiting)
 	x.watchdog.touch()
 	a.sent = x.watchdog.moved
-	a.server.Connections.Add(1)
+	a.server.Connections.Inc(a.x.w.number)
 	if x.steps.effects != nil && x.steps.effects.witness != nil {
 		_, a.streamed = a.up.(*serverStream)
 		a.sends++

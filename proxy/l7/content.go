@@ -47,7 +47,7 @@ func (a *answer) serve(c *step.Content) {
 	u := &content{x: x, c: c}
 	x.attempt.up = u
 	if c.Cached {
-		x.l.Cached.Add(1)
+		x.l.Cached.Inc(x.w.number)
 	}
 	r := &x.w.response
 	fields := append(x.w.served[:0], c.Fields...)

@@ -169,7 +169,7 @@ func (w *worker) admit(l *listener.Listener, conn loop.Conn) *session {
 		w.open.Add(1)
 	}
 	l.Open.Add(1)
-	l.Accepted.Add(1)
+	l.Accepted.Inc(w.number)
 	l.Clients.Note(w.number, s.x.peer.Addr(), s.active, tally.Load{Connections: 1})
 	w.loop.Arm(&s.timer, l.Frontend().HTTP.Header)
 	return s

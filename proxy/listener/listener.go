@@ -25,7 +25,7 @@ type Listener struct {
 	// Open counts client connections open now.
 	Open atomic.Int64
 	// Accepted counts client connections since start.
-	Accepted atomic.Uint64
+	Accepted meter.Counter
 	// Handshakes counts TLS handshakes that did not succeed.
 	Handshakes atomic.Uint64
 	// Refused counts connections and flows of clients that the lists of networks
@@ -35,11 +35,11 @@ type Listener struct {
 	// with a PROXY protocol header, as their source has to.
 	Unintroduced atomic.Uint64
 	// Requests counts answered HTTP requests, or ended TCP connections.
-	Requests atomic.Uint64
+	Requests meter.Counter
 	// Failed counts those of Requests that the proxy refused or aborted.
 	Failed atomic.Uint64
 	// Cached counts those of Requests that a cache answered.
-	Cached atomic.Uint64
+	Cached meter.Counter
 	// Paced counts HTTP requests that had to wait for their turn, since their client made the others wait.
 	Paced atomic.Uint64
 	// Delayed counts connections that had to wait for an accept rate.

@@ -21,16 +21,6 @@ type Server struct {
 	Address netip.AddrPort
 	Host    string // see ServerSpec
 
-	// InFlight is the number of requests or connections that the server is
-	// handling now; see [Pool.Begin] and [Pool.End].
-	InFlight atomic.Int64
-	// Connections counts the requests or connections sent to the server since
-	// start.
-	Connections atomic.Uint64
-	// Responses counts what came of HTTP requests, by the class of the status; 0: there was no
-	// response. It is changed right after InFlight, so it stands in the same cache line.
-	Responses [meter.Classes]atomic.Uint64
-
 	// heeds is the time (by [Now]) from which successes must be recorded. It is
 	// never while a success would change nothing.
 	heeds atomic.Int64
@@ -41,10 +31,9 @@ type Server struct {
 	// found the limit reached. Both are used only where there is a limit.
 	notable  atomic.Int64
 	full     atomic.Bool
-	key      uint64       // The nodes identify the server to each other by this key.
-	sessions sticky.Mark  // The nodes identify the server by this mark when they share TLS sessions.
-	aside    atomic.Bool  // the server gets no new requests now; see view.capacity
-	load     balance.Load // data for the balancing algorithm
+	key      uint64      // The nodes identify the server to each other by this key.
+	sessions sticky.Mark // The nodes identify the server by this mark when they share TLS sessions.
+	aside    atomic.Bool // the server gets no new requests now; see view.capacity
 	gate     atomic.Uint32
 	options  atomic.Pointer[ConnOptions] // nil: those of the pool
 
@@ -56,6 +45,16 @@ type Server struct {
 	failures logLimit
 	messages logLimit // for the error output of scripts
 
+	// All loops write the next two fields, and read those above. The padding keeps them in different cache lines.
+	_ [32]byte
+	// InFlight is the number of requests or connections that the server is
+	// handling now; see [Pool.Begin] and [Pool.End].
+	InFlight atomic.Int64
+	load     balance.Load // data for the balancing algorithm
+
+	// Connections counts the requests or connections sent to the server since
+	// start.
+	Connections meter.Counter
 	// Traffic measures requests, connections and flows when they end.
 	Traffic meter.Light
 

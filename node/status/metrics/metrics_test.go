@@ -94,7 +94,7 @@ func counts(m meter.Method, status int) meter.Counts {
 func served(first ...time.Duration) *meter.Light {
 	var l meter.Light
 	for _, d := range first {
-		l.Request(&meter.Request{First: d, Total: d + 5*time.Millisecond, In: 10, Out: 1000})
+		l.Request(0, &meter.Request{First: d, Total: d + 5*time.Millisecond, In: 10, Out: 1000})
 	}
 	return &l
 }

@@ -5,13 +5,16 @@ import (
 	"time"
 )
 
-// Light counts less than a Meter does, and takes a fraction of its memory: there can be thousands of servers. All
-// loops count in the same place. The zero value is ready, and all methods are safe for concurrent use.
-type Light struct {
-	in, out  atomic.Uint64
-	firstSum atomic.Int64
-	total    timings
-	first    Histogram
+// Light counts less than a Meter does, and takes a fraction of its memory: there can be thousands of servers. The zero
+// value is ready, and all methods are safe for concurrent use.
+type Light struct{ counts sharded[light] }
+
+type light struct {
+	responses [Classes]atomic.Uint64
+	in, out   atomic.Uint64
+	firstSum  atomic.Int64
+	total     timings
+	first     Histogram
 }
 
 // timings counts durations as Durations has them.
@@ -27,12 +30,11 @@ func (t *timings) add(d time.Duration) {
 	}
 }
 
-func (t *timings) load() (d Durations) {
-	d.Sum = time.Duration(t.sum.Load())
+func (t *timings) addTo(d *Durations) {
+	d.Sum += time.Duration(t.sum.Load())
 	for i := range t.buckets {
-		d.Buckets[i] = t.buckets[i].Load()
+		d.Buckets[i] += t.buckets[i].Load()
 	}
-	return d
 }
 
 // LightCounts is what a Light has counted.
@@ -42,35 +44,55 @@ type LightCounts struct {
 	Latency      Packed // First, in fine buckets
 }
 
-// Request counts a request. The method and the status are not counted here.
-func (l *Light) Request(r *Request) {
+// Request counts a request on a loop. The method is not counted here.
+func (l *Light) Request(loop int, r *Request) {
+	c := l.counts.of(loop)
+	c.responses[ClassOf(r.Status)].Add(1)
 	if r.First >= 0 {
-		l.firstSum.Add(int64(r.First))
-		l.first.Add(r.First)
+		c.firstSum.Add(int64(r.First))
+		c.first.Add(r.First)
 	}
-	l.Stream(r.Total, r.In, r.Out)
+	c.end(r.Total, r.In, r.Out)
 }
 
-// Stream counts a connection or a flow of datagrams that has ended.
-func (l *Light) Stream(total time.Duration, in, out int64) {
-	l.total.add(total)
+// Stream counts a connection or a flow of datagrams that has ended on a loop.
+func (l *Light) Stream(loop int, total time.Duration, in, out int64) {
+	l.counts.of(loop).end(total, in, out)
+}
+
+func (c *light) end(total time.Duration, in, out int64) {
+	c.total.add(total)
 	if in > 0 {
-		l.in.Add(uint64(in))
+		c.in.Add(uint64(in))
 	}
 	if out > 0 {
-		l.out.Add(uint64(out))
+		c.out.Add(uint64(out))
 	}
+}
+
+// Responses returns the number of requests by the class of their status; 0: there was no response.
+func (l *Light) Responses() (byClass [Classes]uint64) {
+	for c := range l.counts.all() {
+		for class := range byClass {
+			byClass[class] += c.responses[class].Load()
+		}
+	}
+	return byClass
 }
 
 // Counts returns what was counted since the start. A nil Light has counted nothing.
-func (l *Light) Counts() LightCounts {
+func (l *Light) Counts() (sum LightCounts) {
 	if l == nil {
-		return LightCounts{}
+		return sum
 	}
 	var first Latencies
-	l.first.AddTo(&first)
-	return LightCounts{
-		In: l.in.Load(), Out: l.out.Load(), Total: l.total.load(),
-		First: Durations{Buckets: first.buckets(), Sum: time.Duration(l.firstSum.Load())}, Latency: first.Pack(),
+	for c := range l.counts.all() {
+		sum.In += c.in.Load()
+		sum.Out += c.out.Load()
+		sum.First.Sum += time.Duration(c.firstSum.Load())
+		c.total.addTo(&sum.Total)
+		c.first.AddTo(&first)
 	}
+	sum.First.Buckets, sum.Latency = first.buckets(), first.Pack()
+	return sum
 }

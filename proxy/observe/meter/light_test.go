@@ -11,10 +11,10 @@ func TestALightMeterCountsWhatAMeterDoes(t *testing.T) {
 	for _, r := range []Request{
 		{Status: 200, First: time.Millisecond, In: 3, Out: 5}, {Status: 503, First: time.Hour}, {First: Unknown, In: -1, Out: 7},
 	} {
-		light.Request(&r)
+		light.Request(0, &r)
 		whole.Request(0, &r)
 	}
-	light.Stream(time.Second, 10, 20)
+	light.Stream(0, time.Second, 10, 20)
 	whole.Stream(0, time.Second, 10, 20)
 	got, want := light.Counts(), LightCounts{}
 	all, _ := whole.Counts()

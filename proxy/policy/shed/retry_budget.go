@@ -2,6 +2,7 @@ package shed
 
 import (
 	"math"
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 )
@@ -9,6 +10,13 @@ import (
 // budgetBuckets is the window of a RetryBudget, in buckets of one second,
 // including the present one.
 const budgetBuckets = 10
+
+// Beyond exactRequests in a second, a RetryBudget counts only a random sample, so that the loops do not all write one
+// word. The standard error over the window is at most 0.6 %.
+const (
+	exactRequests = 50_000
+	sampleOneIn   = 64
+)
 
 // RetryBudget limits the retries of a pool, so that they cannot multiply the
 // load of servers that fail because of overload. Retries are limited to a share
@@ -47,7 +55,15 @@ func (b *RetryBudget) Retune(c Config) {
 
 // Request counts a request. Call it once for each request, even if the request
 // is tried several times.
-func (b *RetryBudget) Request(now time.Duration) { b.requests.add(now) }
+func (b *RetryBudget) Request(now time.Duration) {
+	second := uint32(now / time.Second)
+	bucket := &b.requests[second%budgetBuckets]
+	if old := bucket.Load(); uint32(old>>32) != second || uint32(old) < exactRequests {
+		b.requests.add(now)
+	} else if rand.N(sampleOneIn) == 0 {
+		bucket.Add(sampleOneIn)
+	}
+}
 
 // Retry reports whether a request may be retried now, and counts the retry if
 // so.

@@ -184,3 +184,15 @@ func BenchmarkRetryBudgetRetry(b *testing.B) {
 		budget.Retry(now)
 	}
 }
+
+func TestAHotRetryBudgetCountsASample(t *testing.T) {
+	const requests = 40 * exactRequests
+	b := NewRetryBudget(Config{})
+	for range requests {
+		b.Request(time.Hour)
+	}
+	// That is nine standard deviations.
+	if got := b.requests.sum(time.Hour); got < requests*95/100 || got > requests*105/100 || (got-exactRequests)%sampleOneIn != 0 {
+		t.Errorf("counted %d of %d requests", got, requests)
+	}
+}

@@ -63,9 +63,27 @@ func (c *candidates) role(q *query) role {
 	return foreground
 }
 
+// fresh returns the fresh response for a request if that takes no change of the store, so that hits run in parallel.
+func (st *Store) fresh(r step.Request, key []byte, q *query, now time.Time) *entry {
+	st.mu.RLock()
+	defer st.mu.RUnlock()
+	p := st.pages[string(key)]
+	if p == nil || p.target != string(r.Target()) {
+		return nil
+	}
+	hit := p.candidates(q, now).fresh
+	if hit != nil {
+		hit.touch()
+	}
+	return hit
+}
+
 // find returns a stored response for a request, or another request's fetch to wait for. It may also return a new fetch,
 // which the caller must perform. If all results are nil, the request goes to a server, and its response is not stored.
 func (st *Store) find(s *Step, r step.Request, key []byte, q *query, now time.Time, waits bool) (hit *entry, other, own *fetch) {
+	if hit = st.fresh(r, key, q, now); hit != nil {
+		return hit, nil, nil
+	}
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	var c candidates
@@ -80,7 +98,7 @@ func (st *Store) find(s *Step, r step.Request, key []byte, q *query, now time.Ti
 		hit = cmp.Or(c.spare, c.late)
 	}
 	if hit != nil {
-		st.touch(hit)
+		hit.touch()
 		return hit, nil, nil
 	}
 	role := c.role(q)
@@ -96,7 +114,7 @@ func (st *Store) find(s *Step, r step.Request, key []byte, q *query, now time.Ti
 			continue
 		}
 		if c.late != nil {
-			st.touch(c.late)
+			c.late.touch()
 			return c.late, nil, nil
 		}
 		if c.refused || !waits || q.noCache || q.maxAge == 0 || q.ranged {
@@ -111,7 +129,7 @@ func (st *Store) find(s *Step, r step.Request, key []byte, q *query, now time.Ti
 	if role != background {
 		own.spare = c.spare
 	} else if own.stale = c.late; own.stale != nil {
-		st.touch(own.stale)
+		own.stale.touch()
 	}
 	return own.stale, nil, own
 }

@@ -5,21 +5,23 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/budget"
 )
 
-// Store keeps the responses of all routes in memory. It evicts the least recently used ones to make room for new ones.
+// Store keeps the responses of all routes in memory. To make room, it evicts the oldest ones that have not been
+// used since they were last up for eviction (second chance). Unlike LRU, this needs no write for each hit.
 type Store struct {
-	mu         sync.Mutex
-	largest    int64 // bytes
-	most       int64 // This is largest, or less while memory is short.
-	suspended  int   // This many calls of Suspend are in effect.
-	size       int64 // This counts the bytes of all entries, and of the bodies that are being read.
+	mu         sync.RWMutex // a fresh hit only reads
+	largest    int64        // bytes
+	most       int64        // This is largest, or less while memory is short.
+	suspended  int          // This many calls of Suspend are in effect.
+	size       int64        // This counts the bytes of all entries, and of the bodies that are being read.
 	pages      map[string]*page
 	named      map[resource]map[*page]struct{} // the pages by each of their names
-	recency    list.List                       // The list holds *entry values, the most recently used first.
+	recency    list.List                       // The list holds *entry values, the next to be evicted last.
 	partitions map[string]*partition
 	counters   map[Route]*counters
 	purges     []*Purge // These purges are running.
@@ -40,7 +42,7 @@ type page struct {
 type partition struct {
 	of      Route
 	size    int64
-	recency list.List // The list holds *entry values, the most recently used first.
+	recency list.List // The list holds *entry values, the next to be evicted last.
 	refused int       // This many entries of the list have entry.refused set.
 }
 
@@ -51,11 +53,14 @@ type place struct {
 	partition string
 	// inStore and inPart are the entry's elements in Store.recency and partition.recency. They are nil until the entry is stored.
 	inStore, inPart *list.Element
+	used            *atomic.Bool // since the entry was last up for eviction
 }
 
 const (
 	// overhead estimates the memory of an entry without its texts and its body.
 	overhead = 1 << 10
+	// secondChances bounds the time for which an eviction holds the lock, if all entries are in use.
+	secondChances = 1024
 	// maxVariants bounds how many responses of one resource are kept, since each request
 	// compares itself with them.
 	maxVariants = 16
@@ -136,11 +141,10 @@ func (st *Store) reserve(n int64) bool {
 
 func (st *Store) room(n int64) bool {
 	for st.size+n > st.most {
-		last := st.recency.Back()
-		if last == nil {
+		if st.recency.Len() == 0 {
 			return false
 		}
-		st.remove(last.Value.(*entry))
+		st.evict(&st.recency)
 	}
 	return true
 }
@@ -181,14 +185,14 @@ func (st *Store) put(f *fetch, e *entry) {
 	}
 	part := st.partitions[s.Partition]
 	for part != nil && part.size+e.size > s.MaxSize {
-		st.remove(part.recency.Back().Value.(*entry))
+		st.evict(&part.recency)
 		part = st.partitions[s.Partition]
 	}
 	if part == nil {
 		part = &partition{of: p.of}
 		st.partitions[s.Partition] = part
 	}
-	e.page, e.partition = p, s.Partition
+	e.page, e.partition, e.used = p, s.Partition, new(atomic.Bool)
 	p.entries = append(p.entries, e)
 	e.inStore, e.inPart = st.recency.PushFront(e), part.recency.PushFront(e)
 	st.size += e.size
@@ -198,9 +202,24 @@ func (st *Store) put(f *fetch, e *entry) {
 	}
 }
 
-func (st *Store) touch(e *entry) {
-	st.recency.MoveToFront(e.inStore)
-	st.partitions[e.partition].recency.MoveToFront(e.inPart)
+// touch gives a stored entry its second chance. The caller has the store's lock, for reading at least.
+func (e *entry) touch() {
+	if !e.used.Load() {
+		e.used.Store(true)
+	}
+}
+
+// evict removes one entry of a list that is not empty.
+func (st *Store) evict(from *list.List) {
+	for chances := secondChances; ; chances-- {
+		e := from.Back().Value.(*entry)
+		if !e.used.Swap(false) || chances == 0 {
+			st.remove(e)
+			return
+		}
+		st.recency.MoveToFront(e.inStore)
+		st.partitions[e.partition].recency.MoveToFront(e.inPart)
+	}
 }
 
 func (st *Store) remove(e *entry) {
