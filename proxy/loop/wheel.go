@@ -5,23 +5,26 @@ import "time"
 // Tick is the resolution of a Wheel.
 const Tick = 16 * time.Millisecond
 
-const wheelSlots = 1024 // one turn takes 16 s; longer timers wait for several turns
+const (
+	wheelSlots = 1024 // One turn of the near slots takes 16 s.
+	farTicks   = 256  // A far slot covers 4 s, and one turn of them 70 minutes. Longer timers wait for several turns.
+)
 
-// Wheel is a hashed timer wheel (Varghese and Lauck, 1987). Starting and
-// stopping a timer take constant time for any number of timers. The engines use
-// it and pass it the time.
+// Wheel is a hierarchical timer wheel with two levels (Varghese and Lauck, 1987). Starting and
+// stopping a timer take constant time for any number of timers. A long timer, such as that of an idle connection,
+// is not touched until shortly before it is due. The engines use the wheel and pass it the time.
 type Wheel struct {
-	slots [wheelSlots]Timer // heads of circular lists
-	now   int64             // number of ticks that were processed
-	count int
+	slots, far [wheelSlots]Timer // heads of circular lists
+	now        int64             // number of ticks that were processed
+	count      int
 }
 
 // NewWheel returns a wheel whose time is 0.
 func NewWheel() *Wheel {
 	w := &Wheel{}
 	for i := range w.slots {
-		s := &w.slots[i]
-		s.prev, s.next = s, s
+		near, far := &w.slots[i], &w.far[i]
+		near.prev, near.next, far.prev, far.next = near, near, far, far
 	}
 	return w
 }
@@ -30,14 +33,36 @@ func NewWheel() *Wheel {
 func (w *Wheel) Arm(t *Timer, now, d time.Duration) {
 	w.Disarm(t)
 	t.at = now + max(d, 0)
+	w.place(t)
+	w.count++
+}
+
+// place links t into its slot.
+func (w *Wheel) place(t *Timer) {
 	// Round up, so that the timer does not fire too early. Do not use a slot
 	// that was already processed, or the timer would fire one turn late.
 	tick := max(int64((t.at+Tick-1)/Tick), w.now+1)
 	head := &w.slots[tick%wheelSlots]
+	if tick-w.now > wheelSlots {
+		head = w.farSlot(tick)
+	}
 	t.prev, t.next = head.prev, head
 	head.prev.next = t
 	head.prev = t
-	w.count++
+}
+
+func (w *Wheel) farSlot(tick int64) *Timer { return &w.far[tick/farTicks%wheelSlots] }
+
+// cascade places the timers of a tick's far slot again.
+func (w *Wheel) cascade(tick int64) {
+	head := w.farSlot(tick)
+	t := head.next
+	head.prev, head.next = head, head
+	for t != head { // The last one still points to the head.
+		next := t.next
+		w.place(t)
+		t = next
+	}
 }
 
 // Disarm stops t.
@@ -57,9 +82,16 @@ func (w *Wheel) Advance(now time.Duration) {
 	if target-w.now > wheelSlots {
 		// More than one turn has passed, but each slot needs to be processed
 		// only once.
+		skipped := max(w.now, target-wheelSlots-wheelSlots*farTicks)
 		w.now = target - wheelSlots
+		for tick := w.now; tick/farTicks > skipped/farTicks; tick -= farTicks {
+			w.cascade(tick)
+		}
 	}
 	for w.now < target {
+		if (w.now+1)%farTicks == 0 {
+			w.cascade(w.now + 1)
+		}
 		w.now++
 		head := &w.slots[w.now%wheelSlots]
 		// First move all due timers to a separate list. Timers that Fire adds
@@ -106,6 +138,11 @@ func (w *Wheel) Within(now, most time.Duration) time.Duration {
 		}
 		if head := &w.slots[tick%wheelSlots]; head.next != head {
 			return max(d, 0)
+		}
+		if tick%farTicks == 0 {
+			if head := w.farSlot(tick); head.next != head {
+				return max(d, 0)
+			}
 		}
 	}
 	return most

@@ -98,3 +98,30 @@ func TestWheelDoesNotSleepOverATimerOfOneTurn(t *testing.T) {
 		t.Errorf("Next says %v at %v, the timer's tick is at 25.328s", d, now)
 	}
 }
+
+// The loop sleeps for as long as Next says, or oversleeps by more than a turn.
+func TestLongTimersFireOnTimeAndRarelyWakeTheLoop(t *testing.T) {
+	for _, late := range []time.Duration{0, 50 * time.Second, 3 * time.Hour} {
+		w, timers := NewWheel(), make([]Timer, 3000)
+		var now time.Duration
+		for i := range timers {
+			due := time.Hour + time.Duration(i)*2017*time.Millisecond
+			timers[i].Fire = func() {
+				if now < due || now > due+late+2*Tick+min(late, wheelSlots*Tick) {
+					t.Errorf("%v late: the timer for %v has fired at %v", late, due, now)
+				}
+			}
+			w.Arm(&timers[i], 0, due)
+		}
+		early := 0
+		for d, armed := w.Next(now); armed && now < 24*time.Hour; d, armed = w.Next(now) {
+			if now += d + late; now < 59*time.Minute {
+				early++
+			}
+			w.Advance(now)
+		}
+		if _, armed := w.Next(now); armed || early > 1000 {
+			t.Errorf("%v late: %d wake-ups before the first timer; some have not fired: %v", late, early, armed)
+		}
+	}
+}
