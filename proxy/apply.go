@@ -148,12 +148,16 @@ func (p *Proxy) commit(config Config, made prepared) {
 	p.opts.Pairs.Forget(p.certificates.pairs)
 
 	p.binder.switchOver(old.bindings, made.bindings)
+	removed := false
 	for name, l := range old.listeners {
 		if p.state.listeners[name] != l {
 			l.SetClosing(true)
+			removed = true
 		}
 	}
-	p.forwarders.http.CloseIdle(0)
+	if removed { // This visits all connections, which most changes need not do.
+		p.forwarders.http.CloseIdle(0)
+	}
 }
 
 // stopListening closes every listening socket. It removes the bindings only

@@ -41,16 +41,17 @@ func (p *Proxy) takeRunning() bool {
 }
 
 // BeginDrain asks clients to close their connections, but still serves all requests.
+// Many idle connections are closed gradually, well before ctx's deadline.
 // It does nothing if a drain has already begun or if the proxy is not running.
-func (p *Proxy) BeginDrain() {
+func (p *Proxy) BeginDrain(ctx context.Context) {
 	if !p.takeRunning() {
 		return
 	}
 	defer func() { <-p.turn }()
-	p.beginDrain()
+	p.beginDrain(ctx)
 }
 
-func (p *Proxy) beginDrain() {
+func (p *Proxy) beginDrain(ctx context.Context) {
 	p.mu.Lock()
 	if p.state.drain.begun {
 		p.mu.Unlock()
@@ -63,7 +64,7 @@ func (p *Proxy) beginDrain() {
 	}
 	p.log.Info("drain began", "in_flight", p.state.drain.inFlight)
 	p.mu.Unlock()
-	p.forwarders.http.CloseIdle(askedLately)
+	p.forwarders.http.CloseIdleGradually(ctx, askedLately)
 	p.changed()
 }
 
@@ -78,7 +79,7 @@ func (p *Proxy) FinishDrain(ctx context.Context) DrainReport {
 		return DrainReport{} // nothing is left to drain
 	}
 	defer func() { <-p.turn }()
-	p.beginDrain()
+	p.beginDrain(ctx)
 	p.mu.Lock()
 	p.state.drain.finished = true
 	drain := p.state.drain
@@ -94,7 +95,8 @@ func (p *Proxy) FinishDrain(ctx context.Context) DrainReport {
 
 // Lingering returns how many requests and connections from before the drain are
 // still in flight, or 0 if no drain has begun. Once it is 0 after BeginDrain,
-// withdrawing the VIP interrupts only work that began during the drain.
+// withdrawing the VIP interrupts only work that began during the drain. It is at least 1
+// while idle connections wait for their turn to be closed.
 func (p *Proxy) Lingering() int {
 	p.mu.RLock()
 	drain := p.state.drain
@@ -102,5 +104,9 @@ func (p *Proxy) Lingering() int {
 	if !drain.begun {
 		return 0
 	}
-	return p.forwarders.tcp.OpenSince(drain.since) + p.forwarders.udp.OpenSince(drain.since) + p.forwarders.http.Older()
+	n := p.forwarders.tcp.OpenSince(drain.since) + p.forwarders.udp.OpenSince(drain.since) + p.forwarders.http.Older()
+	if p.forwarders.http.ClosingGradually() {
+		return max(n, 1) // After the withdrawal, their next request might reach a node that resets it.
+	}
+	return n
 }

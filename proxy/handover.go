@@ -122,6 +122,7 @@ func (p *Proxy) Settle() {
 		return
 	}
 	time.Sleep(time.Until(drain.since.Add(askedLately)))
+	p.forwarders.http.CloseIdle(askedLately) // Busy HTTP/2 clients may not have had their turn yet.
 	latest := clock.Now() - askedLately
 	p.forwarders.http.CloseIdleIf(func(since time.Duration) bool { return since <= latest })
 }

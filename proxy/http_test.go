@@ -450,7 +450,7 @@ func TestHTTPDrain(t *testing.T) {
 		t.Fatal(err)
 	}
 	proxytest.Eventually(t, "one request in flight", func() bool { return p.Status().InFlight == 1 })
-	p.BeginDrain()
+	p.BeginDrain(t.Context())
 	// A client that keeps sending requests is not cut off between two of them, although
 	// the loops have closed the idle connections.
 	ended, end := context.WithCancel(t.Context())

@@ -311,7 +311,7 @@ func TestDrainOfTCP(t *testing.T) {
 	finishes, stays := dial(t, address), dial(t, address)
 	roundTrip(t, finishes)
 	roundTrip(t, stays)
-	p.BeginDrain()
+	p.BeginDrain(t.Context())
 	late := dial(t, address) // connections are still served, since the router may not have converged yet
 	roundTrip(t, late)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -377,7 +377,7 @@ func TestApplyWaitsForRunAndFailsAfterIt(t *testing.T) {
 	if err := p.Apply(ended, Config{}); !errors.Is(err, context.Canceled) {
 		t.Errorf("Apply before Run = %v, want context canceled", err)
 	}
-	p.BeginDrain() // must not block
+	p.BeginDrain(t.Context()) // must not block
 	if err := p.Run(ended); err != nil {
 		t.Fatal(err)
 	}

@@ -302,7 +302,7 @@ func TestUDPDrainWaitsAndCuts(t *testing.T) {
 	p := start(t, oneListener(UDP, backend.Server{Name: "a", Address: datagramsOn(t, "a"), Weight: 1}))
 	c, late := flowTo(t, listening(p)), flowTo(t, listening(p))
 	askFlow(t, c, "x")
-	p.BeginDrain()
+	p.BeginDrain(t.Context())
 	if n := p.Lingering(); n != 1 {
 		t.Errorf("%d lingering, want 1", n)
 	}

@@ -54,7 +54,7 @@ func (r *Reconciler) Drain(ctx context.Context, kind DrainKind) (DrainResult, er
 	unbound := context.WithoutCancel(ctx)
 	older := r.RetiredWork().InFlight
 	result := DrainResult{InFlight: r.Traffic().InFlight + older}
-	r.proxy.BeginDrain()
+	r.proxy.BeginDrain(ctx)
 	flows := r.kernel.ownFlows()
 	deadline, _ := ctx.Deadline()
 	state := newDrainPlan(start, deadline, len(v.Announced()) > 0, r.steering != nil && r.steering.Whole())

@@ -143,7 +143,7 @@ func (a fakeAddrs) Missing() ([]netip.Addr, error) {
 type fakeProxy struct{ *fakes }
 
 func (f fakeProxy) Changes() <-chan struct{} { return f.changes }
-func (f fakeProxy) BeginDrain() {
+func (f fakeProxy) BeginDrain(context.Context) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.note("begin drain")

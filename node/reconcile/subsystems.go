@@ -43,7 +43,7 @@ type dataPlane interface {
 	Confirm(pool string, empty bool)
 	Lag(pool string) time.Duration
 	Changes() <-chan struct{}
-	BeginDrain()
+	BeginDrain(ctx context.Context)
 	// Lingering returns the number of connections that BeginDrain found open and that are
 	// still open.
 	Lingering() int

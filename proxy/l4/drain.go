@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/pharos-lb/pharos/proxy/loop/walk"
 	"github.com/pharos-lb/pharos/proxy/pool"
 )
 
@@ -14,9 +15,20 @@ func (f *Forwarder) Open() int { return int(f.open.Load()) }
 
 // OpenSince is the number of open connections that began before a time. It
 // must not be called on a loop.
-func (f *Forwarder) OpenSince(before time.Time) int {
-	_, older := f.visit(func(w *crew) (all, older int) { return w.count(before) })
+func (f *Forwarder) OpenSince(before time.Time) (older int) {
+	f.eachRelay(func(r *relay) {
+		if r.began.Before(before) {
+			older++
+		}
+	})
 	return older
+}
+
+// eachRelay calls visit for the relays of one loop after the other, and waits for that.
+func (f *Forwarder) eachRelay(visit func(*relay)) {
+	for loop, w := range f.crews {
+		walk.Wait(loop, &w.relays, visit)
+	}
 }
 
 // Drain waits until all connections have ended. When ctx ends, it resets the
@@ -25,32 +37,21 @@ func (f *Forwarder) OpenSince(before time.Time) int {
 func (f *Forwarder) Drain(ctx context.Context, since time.Time) (cut, older int) {
 	// Wait for connections that one loop is passing to another.
 	f.visit(func(*crew) (int, int) { return 0, 0 })
-	for f.open.Load() > 0 {
+	for f.open.Load() > 0 && ctx.Err() == nil {
 		select {
 		case <-f.empty:
-			continue
 		case <-ctx.Done():
 		}
-		return f.visit(func(w *crew) (cut, older int) {
-			cut, older = w.count(since)
-			for len(w.relays) > 0 {
-				w.relays[len(w.relays)-1].cut(cutOff)
-			}
-			w.flush()
-			return cut, older
-		})
 	}
-	f.visit(func(w *crew) (int, int) { w.flush(); return 0, 0 })
-	return 0, 0
-}
-
-func (w *crew) count(before time.Time) (all, older int) {
-	for _, r := range w.relays {
-		if r.began.Before(before) {
+	f.eachRelay(func(r *relay) {
+		cut++
+		if r.began.Before(since) {
 			older++
 		}
-	}
-	return len(w.relays), older
+		r.cut(cutOff)
+	})
+	f.visit(func(w *crew) (int, int) { w.flush(); return 0, 0 })
+	return cut, older
 }
 
 // visit calls look on every loop that has not ended, and returns the sums of
@@ -81,8 +82,7 @@ var errDown = errors.New("health checks found the server down")
 func (f *Forwarder) Cut(server *pool.Server) {
 	for loop, w := range f.crews {
 		loop.Post(func() {
-			for i := len(w.relays) - 1; i >= 0; i-- {
-				r := w.relays[i]
+			walk.Each(loop, &w.relays, func(r *relay) {
 				switch {
 				case r.pick.server != server, r.server.broken: // The client still gets what the server sent before it broke.
 				case r.phase == connecting:
@@ -91,22 +91,14 @@ func (f *Forwarder) Cut(server *pool.Server) {
 				default:
 					r.cut(serverDown)
 				}
-			}
+			}, nil)
 		})
 	}
 }
 
 // Dismiss resets the connections of some clients. It must not be called on a loop.
 func (f *Forwarder) Dismiss(who func(client netip.Addr) bool) {
-	f.visit(func(w *crew) (int, int) {
-		// Iterate backwards: a relay that ends is replaced by the last one, which was already visited.
-		for i := len(w.relays) - 1; i >= 0; i-- {
-			if r := w.relays[i]; who(r.source.Addr()) {
-				r.cut(notAllowed)
-			}
-		}
-		return 0, 0
-	})
+	f.cutIf(notAllowed, func(r *relay) bool { return who(r.source.Addr()) })
 }
 
 // Dismiss ends the flows of some clients.

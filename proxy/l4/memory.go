@@ -1,7 +1,6 @@
 package l4
 
 import (
-	"slices"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/loop"
@@ -12,15 +11,11 @@ import (
 
 // cutIf resets some relays.
 func (f *Forwarder) cutIf(why reason, chosen func(*relay) bool) {
-	for eventLoop, w := range f.crews {
-		loop.Call(eventLoop, func() {
-			for _, r := range slices.Backward(w.relays) { // backwards, since the last one takes the place of one that ends
-				if chosen(r) {
-					r.cut(why)
-				}
-			}
-		})
-	}
+	f.eachRelay(func(r *relay) {
+		if chosen(r) {
+			r.cut(why)
+		}
+	})
 }
 
 // CloseSilentIf closes the chosen ones of the connections whose clients still owe a PROXY header or a TLS handshake.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/listener"
+	"github.com/pharos-lb/pharos/proxy/loop/walk"
 	"github.com/pharos-lb/pharos/proxy/pool"
 )
 
@@ -18,39 +19,75 @@ func (s *Server) Mark() { s.generation.Add(1) }
 
 // CloseIdle makes the loops close the client connections of closing listeners that have been idle
 // for the duration quiet. It returns at once.
-func (s *Server) CloseIdle(quiet time.Duration) { s.closeIdle(false, quiet) }
-
-func (s *Server) closeIdle(unused bool, quiet time.Duration) {
-	s.post(func(w *worker) { w.closeIdle(unused, quiet) })
+func (s *Server) CloseIdle(quiet time.Duration) {
+	s.post(func(w *worker) { w.closeIdle(false, quiet) })
 }
 
-// closeIdle closes those connections of closing listeners that have been idle for quiet. A new connection will
-// probably send its first request soon. So it is closed only if unused is set, and only after a second.
+// CloseIdleGradually is like CloseIdle, but spreads many closes over a part of the time until ctx's deadline.
+func (s *Server) CloseIdleGradually(ctx context.Context, quiet time.Duration) {
+	s.planCloses(ctx)
+	s.closeGradually(false, quiet)
+}
+
+// ClosingGradually reports whether connections still wait for their turn to be closed.
+func (s *Server) ClosingGradually() bool {
+	return slices.Contains(collect(s, func(w *worker) bool { return s.closes[w.number].Walking() }), true)
+}
+
+// planCloses sets the rate of closeGradually. It also waits for connections that are moving from one loop to another.
+func (s *Server) planCloses(ctx context.Context) {
+	s.settle()
+	var left time.Duration
+	if deadline, ok := ctx.Deadline(); ok {
+		left = max(time.Until(deadline), 1)
+	}
+	s.post(func(w *worker) { s.closes[w.number].Plan(len(w.sessions), len(s.loops), left) })
+}
+
+func (s *Server) closeGradually(unused bool, quiet time.Duration) {
+	s.post(func(w *worker) {
+		if unused {
+			w.closeSilent()
+		}
+		walk.Paced(w.loop, &s.closes[w.number], &w.sessions, func(s *session) bool { return s.closeIdle(unused, quiet) })
+	})
+}
+
+// closeIdle calls the method of that name for each session.
 func (w *worker) closeIdle(unused bool, quiet time.Duration) {
-	if unused && w.tls != nil {
+	if unused {
+		w.closeSilent()
+	}
+	walk.Each(w.loop, &w.sessions, func(s *session) { s.closeIdle(unused, quiet) }, nil)
+}
+
+// closeSilent closes the connections that have owed a PROXY header or a TLS handshake for a second.
+func (w *worker) closeSilent() {
+	if w.tls != nil {
 		w.tls.CloseSilent(time.Second)
 	}
-	if unused {
-		w.gate.CloseSilentIf(func(l *listener.Listener, since time.Duration) bool {
-			return l.Closing() && w.loop.Now()-since >= time.Second
-		})
+	w.gate.CloseSilentIf(func(l *listener.Listener, since time.Duration) bool {
+		return l.Closing() && w.loop.Now()-since >= time.Second
+	})
+}
+
+// closeIdle closes a connection of a closing listener if it has been idle for quiet. A new connection will
+// probably send its first request soon. So it is closed only if unused is set, and only after a second.
+// closeIdle reports whether this call has told the client to leave.
+func (s *session) closeIdle(unused bool, quiet time.Duration) (told bool) {
+	idle := s.w.loop.Now() - s.active
+	old := idle > time.Second
+	switch {
+	case !s.l.Closing(), s.phase == lingering:
+	case s.m != nil:
+		told = !s.m.leaving
+		s.m.sendAway(unused && old)
+	case s.phase == awaitHead && len(s.in) == 0 && (s.served > 0 || unused && old) && idle >= quiet:
+		s.conn.Close()
+		s.leave()
+		told = true
 	}
-	for i := len(w.sessions) - 1; i >= 0; i-- {
-		s := w.sessions[i]
-		if !s.l.Closing() {
-			continue
-		}
-		idle := w.loop.Now() - s.active
-		old := idle > time.Second
-		switch {
-		case s.phase == lingering:
-		case s.m != nil:
-			s.m.sendAway(unused && old)
-		case s.phase == awaitHead && len(s.in) == 0 && (s.served > 0 || unused && old) && idle >= quiet:
-			s.conn.Close()
-			s.leave()
-		}
-	}
+	return told
 }
 
 // AwaitQuiet waits until all client connections are closed or ctx ends. Unlike Drain, it aborts no
@@ -58,11 +95,11 @@ func (w *worker) closeIdle(unused bool, quiet time.Duration) {
 // are asked to disconnect in their next response. Every listener must be closing, and every
 // acceptor stopped.
 func (s *Server) AwaitQuiet(ctx context.Context, quiet time.Duration) {
-	s.settle()
+	s.planCloses(ctx)
 	look := time.NewTicker(50 * time.Millisecond)
 	defer look.Stop()
 	for s.open.Load() > 0 || s.handshakes.Open() > 0 {
-		s.closeIdle(true, quiet)
+		s.closeGradually(true, quiet)
 		select {
 		case <-look.C:
 		case <-ctx.Done():
@@ -75,11 +112,11 @@ func (s *Server) AwaitQuiet(ctx context.Context, quiet time.Duration) {
 // requests it has cut, and how many of them began before the last Mark. Every listener must be closing, and every
 // acceptor stopped.
 func (s *Server) Drain(ctx context.Context) (cut, older int) {
-	s.settle()
+	s.planCloses(ctx)
 	look := time.NewTicker(10 * time.Millisecond)
 	defer look.Stop()
 	for s.open.Load() > 0 || s.handshakes.Open() > 0 {
-		s.closeIdle(true, 0)
+		s.closeGradually(true, 0)
 		select {
 		case <-look.C:
 			continue
@@ -106,6 +143,11 @@ func (s *Server) AwaitDelivery(ctx context.Context) {
 }
 
 func (s *Server) abortAll() (cut, older int) {
+	s.eachSession(func(c *session) { c.closeIdle(true, 0) }) // These have not had their turn, and need no reset.
+	s.eachSession(func(c *session) {
+		n, old := c.abort()
+		cut, older = cut+n, older+old
+	})
 	for _, n := range collect(s, func(w *worker) (n [2]int) {
 		n[0], n[1] = w.abortAll()
 		return n
@@ -119,18 +161,8 @@ func (s *Server) abortAll() (cut, older int) {
 // them began before the present generation.
 func (w *worker) abortAll() (cut, older int) {
 	for len(w.sessions) > 0 {
-		s := w.sessions[len(w.sessions)-1]
-		s.exchanges(func(x *exchange) {
-			if x.l.Probe {
-				return
-			}
-			cut++
-			if x.generation != w.generation.Load() {
-				older++
-			}
-		})
-		s.conn.Abort()
-		s.leave()
+		n, old := w.sessions[len(w.sessions)-1].abort()
+		cut, older = cut+n, older+old
 	}
 	cut += w.gate.AbortAll()
 	for m := range w.mirrors {
@@ -140,19 +172,37 @@ func (w *worker) abortAll() (cut, older int) {
 	return cut, older
 }
 
-// Older is the number of requests in flight that began before the last Mark.
-func (s *Server) Older() int { return s.sum((*worker).older) }
+// abort resets the connection. Its results are like those of abortAll.
+func (s *session) abort() (cut, older int) {
+	s.exchanges(func(x *exchange) {
+		if x.l.Probe {
+			return
+		}
+		cut++
+		if x.generation != s.w.generation.Load() {
+			older++
+		}
+	})
+	s.dismiss()
+	return cut, older
+}
 
-func (w *worker) older() int {
-	n := 0
-	for _, s := range w.sessions {
-		s.exchanges(func(x *exchange) {
-			if x.generation != w.generation.Load() {
-				n++
-			}
-		})
+// Older is the number of requests in flight that began before the last Mark. Among many connections, it may be a little too high.
+func (s *Server) Older() (n int) {
+	count := func(x *exchange) {
+		if x.generation != s.generation.Load() {
+			n++
+		}
 	}
+	s.eachSession(func(c *session) { c.exchanges(count) })
 	return n
+}
+
+// eachSession calls visit for the sessions of one loop after the other, and waits for that.
+func (s *Server) eachSession(visit func(*session)) {
+	for _, l := range s.loops {
+		walk.Wait(l, &s.workers[l].sessions, visit)
+	}
 }
 
 // Dismiss resets the connections of some clients. It returns at once.
@@ -161,11 +211,11 @@ func (s *Server) Dismiss(who func(client netip.Addr) bool) {
 }
 
 func (w *worker) dismiss(who func(client netip.Addr) bool) {
-	for i := len(w.sessions) - 1; i >= 0; i-- { // backwards, since the last session takes the place of one that leaves
-		if s := w.sessions[i]; !s.l.Probe && who(s.x.peer.Addr()) {
+	walk.Each(w.loop, &w.sessions, func(s *session) {
+		if !s.l.Probe && who(s.x.peer.Addr()) {
 			s.dismiss()
 		}
-	}
+	}, nil)
 }
 
 func (s *session) dismiss() {
@@ -182,8 +232,10 @@ func (s *Server) Cut(server *pool.Server) {
 }
 
 func (w *worker) cut(server *pool.Server) {
-	if list := w.idle.byServer[server]; list != nil {
-		list.dropAll()
+	dropIdle := func() {
+		if list := w.idle.byServer[server]; list != nil {
+			list.dropAll()
+		}
 	}
 	var busy []*serverConn
 	find := func(x *exchange) {
@@ -191,20 +243,24 @@ func (w *worker) cut(server *pool.Server) {
 			busy = append(busy, u)
 		}
 	}
-	for _, s := range w.sessions {
-		s.exchanges(find)
+	abort := func() {
+		for _, u := range busy {
+			if u.gone || u.x == nil {
+				continue // closing another connection has closed this one
+			}
+			u.x.attempt.retried = true // this prevents a retry on a new connection to the same server
+			u.conn.Abort()
+			u.Closed(errDown)
+		}
+		busy = busy[:0]
 	}
+	dropIdle()
+	// More connections may become idle during the walk.
+	walk.Each(w.loop, &w.sessions, func(s *session) { s.exchanges(find); abort() }, dropIdle)
 	for m := range w.mirrors {
 		find(&m.x)
 	}
-	for _, u := range busy {
-		if u.gone || u.x == nil {
-			continue // closing another connection has closed this one
-		}
-		u.x.attempt.retried = true // this prevents a retry on a new connection to the same server
-		u.conn.Abort()
-		u.Closed(errDown)
-	}
+	abort()
 	if all := w.h2Conns[server]; all != nil {
 		for _, m := range slices.Clone(all.conns) {
 			for _, s := range m.streams {

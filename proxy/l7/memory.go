@@ -1,7 +1,6 @@
 package l7
 
 import (
-	"slices"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/reason"
@@ -31,26 +30,26 @@ func (s *Server) visit(work func(*worker)) {
 
 // CloseIdleIf closes the chosen ones of the client connections that have no request. since is when the client was last active.
 func (s *Server) CloseIdleIf(chosen func(since time.Duration) bool) {
-	s.visit(func(w *worker) { w.closeIdleIf(chosen) })
+	s.visit(func(w *worker) {
+		if w.tls != nil {
+			w.tls.CloseSilentIf(chosen)
+		}
+		w.gate.CloseSilentIf(func(_ *listener.Listener, since time.Duration) bool { return chosen(since) })
+	})
+	s.eachSession(func(c *session) { c.closeIdleIf(chosen) })
 }
 
-func (w *worker) closeIdleIf(chosen func(since time.Duration) bool) {
-	if w.tls != nil {
-		w.tls.CloseSilentIf(chosen)
+func (s *session) closeIdleIf(chosen func(since time.Duration) bool) {
+	if s.l.Probe || s.phase != awaitHead || s.m != nil && len(s.m.streams) > 0 || s.conn.Pending() > 0 || !chosen(s.active) {
+		return
 	}
-	w.gate.CloseSilentIf(func(_ *listener.Listener, since time.Duration) bool { return chosen(since) })
-	for _, s := range slices.Backward(w.sessions) {
-		if s.l.Probe || s.phase != awaitHead || s.m != nil && len(s.m.streams) > 0 || s.conn.Pending() > 0 || !chosen(s.active) {
-			continue
-		}
-		if s.m != nil {
-			s.m.h2.GoAway()
-			s.m.h2.GoAway() // This one names the last stream, so the client may repeat a request that is on its way.
-			w.flushStreams()
-		}
-		s.conn.Close()
-		s.leave()
+	if s.m != nil {
+		s.m.h2.GoAway()
+		s.m.h2.GoAway() // This one names the last stream, so the client may repeat a request that is on its way.
+		s.w.flushStreams()
 	}
+	s.conn.Close()
+	s.leave()
 }
 
 // CloseIdleToServers closes the idle HTTP/1.1 connections to servers, and returns their number.
@@ -61,12 +60,10 @@ func (s *Server) CloseIdleToServers() (closed int) {
 
 // ResetIf resets the client connections that are chosen by the bytes that they buffer.
 func (s *Server) ResetIf(chosen func(buffered int, client loop.Conn) bool) {
-	s.visit(func(w *worker) {
-		for _, s := range slices.Backward(w.sessions) {
-			if !s.l.Probe && chosen(s.buffered(), s.conn) {
-				s.l.Ended.Add(reason.NoMemory.Word)
-				s.dismiss()
-			}
+	s.eachSession(func(c *session) {
+		if !c.l.Probe && chosen(c.buffered(), c.conn) {
+			c.l.Ended.Add(reason.NoMemory.Word)
+			c.dismiss()
 		}
 	})
 }
@@ -84,15 +81,10 @@ func (s *Server) Trim() {
 }
 
 // Buffered returns the bytes that this process holds for connected clients: input that is not used yet, output that
-// is not sent yet, and the heads and held bodies of requests in flight. Kernel buffers and TLS handshakes do not count. The call
-// waits for one round of each loop.
-func (s *Server) Buffered() int { return s.sum((*worker).buffered) }
-
-func (w *worker) buffered() int {
-	n := w.gate.Buffered()
-	for _, s := range w.sessions {
-		n += s.buffered()
-	}
+// is not sent yet, and the heads and held bodies of requests in flight. Kernel buffers and TLS handshakes do not count.
+func (s *Server) Buffered() int {
+	n := s.sum(func(w *worker) int { return w.gate.Buffered() })
+	s.eachSession(func(c *session) { n += c.buffered() })
 	return n
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/loop/choice"
 	"github.com/pharos-lb/pharos/proxy/loop/socket"
 	"github.com/pharos-lb/pharos/proxy/loop/tlsconn"
+	"github.com/pharos-lb/pharos/proxy/loop/walk"
 	"github.com/pharos-lb/pharos/proxy/observe/accesslog"
 	"github.com/pharos-lb/pharos/proxy/observe/sampler"
 	"github.com/pharos-lb/pharos/proxy/wire/http2"
@@ -31,6 +32,7 @@ type Server struct {
 	engine  choice.Choice
 	loops   []loop.Driver
 	workers map[loop.Loop]*worker // read-only after New
+	closes  []walk.Pace           // for a drain or an upgrade; each loop uses the one with its number
 	ending  atomic.Bool
 }
 
@@ -51,6 +53,7 @@ func New(log *slog.Logger, o Options) (*Server, error) {
 	}
 	socket.Reserve()
 	s := &Server{shared: shared{log: log, access: o.AccessLog, node: o.Node, handshakes: tlsconn.NewHandshakes(tlsconn.Limits{}), windows: newWindows()}, engine: chosen, workers: make(map[loop.Loop]*worker)}
+	s.closes = make([]walk.Pace, o.Loops)
 	s.surplus.Store(int64(min(maxSurplus, socket.Descriptors()/8))) // Clients need most descriptors.
 	for i := range o.Loops {
 		l, err := chosen.New()
