@@ -116,6 +116,14 @@ func (u *serverConn) Data(b []byte) {
 	}
 }
 
+// Outlet implements [loop.Forwarder].
+func (u *serverConn) Outlet() loop.Conn {
+	if u.x == nil {
+		return nil
+	}
+	return u.x.front
+}
+
 // receive takes bytes of the response.
 func (u *serverConn) receive(b []byte) {
 	x := u.x

@@ -17,12 +17,6 @@ import (
 // accepted. It is so large that the kernel's limit applies (net.core.somaxconn).
 const backlog = 65535
 
-// mostUnsent is how many bytes may wait in the kernel for a client that does not take them. Bytes
-// that are on their way do not count, so distant clients get their full speed. Without this limit,
-// each client that stops reading can hold 4 MB of the memory of TCP. With 256 KiB, responses of
-// 1 MiB took 10 to 27 % more CPU time.
-const mostUnsent = 1 << 20
-
 // Socket is one listening TCP socket, or one bound UDP socket. It belongs to an
 // address, not to a configured listener. A listener can thus change its name or
 // protocol without refusing connections for a moment.
@@ -122,7 +116,7 @@ func setUp(fd, family, kind int, sa unix.Sockaddr, anyAddress bool) error {
 	// Accepted connections inherit these options.
 	socket.KeepAlive(fd)
 	socket.NoDelay(fd)
-	if err := unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, mostUnsent); err != nil {
+	if err := unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, socket.MostUnsent); err != nil {
 		return os.NewSyscallError("setsockopt TCP_NOTSENT_LOWAT", err)
 	}
 	if err := unix.Listen(fd, backlog); err != nil {

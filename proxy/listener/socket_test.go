@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pharos-lb/pharos/proxy/loop/socket"
 )
 
 func TestBindAnAddressThatIsNotHere(t *testing.T) {
@@ -139,7 +141,7 @@ func TestLittleWaitsForAClientThatDoesNotRead(t *testing.T) {
 	if err != unix.EAGAIN {
 		t.Fatal(err)
 	}
-	if unsent, err := unix.IoctlGetInt(fd, unix.SIOCOUTQNSD); err != nil || unsent > mostUnsent+128<<10 {
+	if unsent, err := unix.IoctlGetInt(fd, unix.SIOCOUTQNSD); err != nil || unsent > socket.MostUnsent+128<<10 {
 		t.Errorf("%d bytes wait in the kernel, %v", unsent, err)
 	}
 }

@@ -54,6 +54,9 @@ func (c *proxiedConn) Local() netip.AddrPort { return c.destination }
 // Queued implements [loop.Queuer].
 func (c *proxiedConn) Queued() int { return loop.Queued(c.Conn) }
 
+// Space implements [loop.Spacer].
+func (c *proxiedConn) Space() int { return loop.Space(c.Conn) }
+
 // Gathers implements [loop.Gatherer].
 func (c *proxiedConn) Gathers(size int) bool { return loop.Gathers(c.Conn, size) }
 

@@ -59,6 +59,14 @@ func (c *conn) Queued() int {
 	return socket.Queued(c.fd)
 }
 
+// Space implements [loop.Spacer].
+func (c *conn) Space() int {
+	if c.dead {
+		return loop.ReadSize
+	}
+	return socket.Space(c.fd)
+}
+
 // Local implements [loop.Near].
 func (c *conn) Local() netip.AddrPort {
 	if c.dead {
@@ -166,11 +174,12 @@ func (c *conn) read() {
 			c.pump()
 			return
 		}
-		in := c.loop.in[:c.loop.turns.Room(&c.flow)]
-		if reads == maxReads || len(in) == 0 {
+		room := c.loop.turns.Room(&c.flow)
+		if reads == maxReads || room == 0 {
 			c.loop.later(c)
 			return
 		}
+		in := c.loop.in[:c.flow.Fit(c.handler, room)]
 		n, errno := c.stream.Recv(&c.loop.pipes, c.fd, in)
 		c.loop.turns.Moved(&c.flow, n, n == len(in))
 		switch {

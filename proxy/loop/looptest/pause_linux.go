@@ -17,6 +17,7 @@ var pauseTests = map[string]func(*testing.T, Engine){
 	"within data, after every call":        testPauseInData,
 	"bulk transfers take turns":            testBulkTakesTurns,
 	"new transfers take turns":             testNewTransfersTakeTurns,
+	"little is read for a full outlet":     testFullOutlet,
 	"storm":                                testPauseStorm,
 	"bounds what is read":                  testPauseBounds,
 	"resumed before anything came":         testPauseIdle,
@@ -302,4 +303,46 @@ func testNewTransfersTakeTurns(t *testing.T, e Engine) {
 func useUpRound() {
 	for began := time.Now(); time.Since(began) < 5*time.Millisecond; {
 	}
+}
+
+// forwarder is a check with an outlet.
+type forwarder struct {
+	*check
+	to loop.Conn
+}
+
+// Outlet implements [loop.Forwarder].
+func (f forwarder) Outlet() loop.Conn { return f.to }
+
+func testFullOutlet(t *testing.T, e Engine) {
+	const least = 12 << 10
+	l, from, to := e.start(t), newCheck(t), newCheck(t)
+	l.adoptedWith(to, func(fd int) { _ = syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_SNDBUF, 64<<10) })
+	ln, addr := listen(t)
+	small := make(chan struct{})
+	l.do(func() {
+		if space := loop.Space(to.Conn); space != loop.ReadSize {
+			t.Errorf("an empty socket has space for %d bytes, want %d", space, loop.ReadSize)
+		}
+		to.Send(make([]byte, 16<<20))
+		var s stream
+		inRow := 0
+		from.data = func(b []byte) {
+			if err := s.check(b); err != nil {
+				t.Error(err)
+			}
+			if inRow++; len(b) != least {
+				inRow = 0
+			} else if inRow == 3 {
+				from.Pause()
+				close(small)
+			}
+		}
+		from.Conn = l.Dial(addr, forwarder{from, to.Conn})
+	})
+	sender, written := accept(t, ln), make(chan error)
+	go func() { written <- writeStream(sender, 64<<20) }()
+	wait(t, "small pieces", small)
+	_ = sender.Close()
+	wait(t, "the sender's end", written)
 }

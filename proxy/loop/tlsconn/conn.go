@@ -255,6 +255,9 @@ func (c *Conn) Peer() netip.AddrPort { return c.raw.Peer() }
 // Queued implements [eventLoop.Queuer].
 func (c *Conn) Queued() int { return loop.Queued(c.raw) }
 
+// Space implements [loop.Spacer].
+func (c *Conn) Space() int { return loop.Space(c.raw) }
+
 // Local implements [eventLoop.Near].
 func (c *Conn) Local() netip.AddrPort { return loop.LocalOf(c.raw) }
 

@@ -64,6 +64,9 @@ func (b *below) Data(p []byte) {
 	}
 }
 
+// Outlet implements [loop.Forwarder].
+func (b *below) Outlet() loop.Conn { return loop.OutletOf(b.handler) }
+
 // Drained implements [eventLoop.Handler].
 func (b *below) Drained() {
 	c := (*Conn)(b)

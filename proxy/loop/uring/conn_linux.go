@@ -22,7 +22,6 @@ type conn struct {
 	peer    netip.AddrPort
 	timer   loop.Timer     // time to dial again, or to check for a reset
 	linger  *socket.Linger // nil unless closing
-	full    uint8          // see socket.Again
 
 	sendBuffer
 	send int // index in loop.sends, unless sending is sendNone
@@ -37,6 +36,7 @@ type conn struct {
 	mark    uint32
 	flow    loop.Flow
 	singles uint8 // number of short messages until receives are multishot again
+	full    uint8 // see socket.Again
 	sending sendState
 
 	// Operations that are active in the kernel.
@@ -51,6 +51,7 @@ type conn struct {
 	woken    bool // the poll has reported data to splice, and pump has not run since
 	erred    bool // the poll has seen an error, which the receive should report
 	told     bool // the handler was told that c is broken
+	tight    bool // The next piece is sent at once, since a gathered one would hide from its source that the socket is full.
 	paused   bool
 	eof      bool // the handler's EOF was called
 	finish   bool // shut down writing after all data was sent

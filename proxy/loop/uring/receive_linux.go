@@ -165,11 +165,12 @@ func (c *conn) read() {
 			c.pump()
 			return
 		}
-		in := c.loop.in[:c.loop.turns.Room(&c.flow)]
-		if reads == maxReads || len(in) == 0 {
+		room := c.loop.turns.Room(&c.flow)
+		if reads == maxReads || room == 0 {
 			c.loop.later(c)
 			return
 		}
+		in := c.loop.in[:c.flow.Fit(c.handler, room)]
 		n, errno := c.stream.Recv(&c.loop.pipes, c.fd, in)
 		if c.loop.turns.Moved(&c.flow, n, n == len(in)); c.flow.Bulk() {
 			c.singles = singleReceives

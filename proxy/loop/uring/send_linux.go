@@ -35,7 +35,20 @@ const (
 )
 
 // Gathers implements [loop.Gatherer].
-func (c *conn) Gathers(size int) bool { return size <= gatherPiece }
+func (c *conn) Gathers(size int) bool { return size <= gatherPiece && !c.tight }
+
+// Space implements [loop.Spacer].
+func (c *conn) Space() int {
+	if c.dead {
+		return loop.ReadSize
+	}
+	space := socket.Space(c.fd)
+	c.tight = space < loop.ReadSize
+	if c.tight && c.sending != sendNone {
+		space -= c.loop.sends.all[c.send].len
+	}
+	return max(space, 0)
+}
 
 // sendState is the state of a connection's send.
 type sendState uint8
@@ -166,6 +179,7 @@ func (c *conn) Send(b []byte) {
 	if c.gather(b) {
 		return
 	}
+	c.tight = false
 	before := c.revoke()
 	n, errno := sendBoth(c.fd, before, b)
 	switch {
