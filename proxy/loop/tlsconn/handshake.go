@@ -82,6 +82,7 @@ func (h *handshake) data(b []byte) {
 			return
 		case whole:
 			h.silence.in.remove(h)
+			h.in = splitHello(h.in)
 			h.join()
 		}
 	}
