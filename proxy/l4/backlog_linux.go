@@ -37,7 +37,7 @@ func kernelDrops(fd int) uint32 {
 }
 
 // noteBacklog records that the loop has read a full batch, so the queue may have overflowed.
-func (p *packets) noteBacklog() {
+func (p *port) noteBacklog() {
 	p.backlog.Store(int64(clock.Now()))
 	drops := kernelDrops(p.fd)
 	p.d.Dropped.Add(uint64(drops - p.drops))

@@ -140,20 +140,19 @@ func (b *batch) reply(fd, n int, to *address, as *control) int {
 	return sent
 }
 
-// echo sends the i-th datagram back to its sender. It does not change the other
-// datagrams.
-func (b *batch) echo(fd, i int, to *flowKey) {
-	one := message{n: b.messages[i].n}
-	one.Iov = &b.vectors[i]
+// echo sends a datagram back to its sender.
+func echo(fd int, b []byte, to flowKey) {
+	data := unix.Iovec{Base: unsafe.SliceData(b)}
+	data.SetLen(len(b))
+	one := unix.Msghdr{Iov: &data}
 	one.SetIovlen(1)
-	b.vectors[i].SetLen(int(one.n))
 	one.Name, one.Namelen = &to.client[0], to.client.size()
 	if size := to.local.size(); size > 0 {
 		one.Control = (*byte)(unsafe.Pointer(&to.local))
 		one.SetControllen(size)
 	}
 	// Ignore errors: if the datagram is lost, the probe fails.
-	_, _, _ = unix.RawSyscall6(unix.SYS_SENDMSG, uintptr(fd), uintptr(unsafe.Pointer(&one.Msghdr)), unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, 0, 0, 0)
+	_, _, _ = unix.RawSyscall6(unix.SYS_SENDMSG, uintptr(fd), uintptr(unsafe.Pointer(&one)), unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, 0, 0, 0)
 }
 
 // answer returns the control message for sending an answer from the address to

@@ -38,6 +38,7 @@ type Datagrams struct {
 
 	lookEvery   time.Duration // minimum time between two checks of a flow's server's health
 	spreadAfter time.Duration // A loop that has had no pause for this time passes a socket on.
+	reviewEvery time.Duration // A port with several lanes checks this often whether it needs them.
 	mostLoops   int
 
 	// Forwarded counts the forwarded datagrams in both directions. Dropped counts
@@ -55,8 +56,9 @@ type Datagrams struct {
 	running sync.WaitGroup
 
 	mu      sync.Mutex
-	sockets map[netip.AddrPort]*packets // by the address that the socket is bound to
+	sockets map[netip.AddrPort]*packets // the readers, by the address that the socket is bound to
 	loops   []*packetLoop
+	lanes   int // number of lanes that are not readers
 }
 
 // NewDatagrams returns a Datagrams without flows. All sockets together have at most the
@@ -66,7 +68,7 @@ type Datagrams struct {
 func NewDatagrams(log *slog.Logger, access *accesslog.Log, flows int) *Datagrams {
 	return &Datagrams{
 		log: log, access: access, most: flows, lookEvery: time.Second, spreadAfter: 20 * time.Millisecond, mostLoops: cores.Count(),
-		empty: make(chan struct{}, 1), sockets: make(map[netip.AddrPort]*packets),
+		reviewEvery: time.Second, empty: make(chan struct{}, 1), sockets: make(map[netip.AddrPort]*packets),
 	}
 }
 
@@ -89,7 +91,7 @@ func (d *Datagrams) Acceptor(fd int, address netip.AddrPort, l *listener.Listene
 	p := d.sockets[address]
 	if p == nil {
 		var err error
-		if p, err = newPackets(d, fd, address); err != nil {
+		if p, err = newPort(d, fd, address); err != nil {
 			return nil, errors.Join(err, unix.Close(fd))
 		}
 		var first *packetLoop
@@ -125,7 +127,10 @@ func (d *Datagrams) Dup(address netip.AddrPort) (fd int, ok bool) {
 func (a *PacketAcceptor) Start() {
 	a.started = true
 	p := a.packets
-	p.post(func() { p.owner, p.idle = a.owner, a.owner.Frontend().Stream.Idle; p.listen(true) })
+	p.post(func() {
+		p.eachLane(func(lane *packets) { lane.owner, lane.idle = a.owner, a.owner.Frontend().Stream.Idle })
+		p.listen(true)
+	})
 	p.d.mu.Lock()
 	defer p.d.mu.Unlock()
 	p.started = true
@@ -149,9 +154,10 @@ func (a *PacketAcceptor) stop(yield bool) {
 	if a.started {
 		done := make(chan struct{})
 		if p.post(func() {
-			p.owner, p.lingering = nil, nil
+			p.eachLane(func(lane *packets) { lane.owner = nil })
+			p.lingering.Store(nil)
 			if a.lingers && p.flows.Load() > 0 {
-				p.lingering = a.owner
+				p.lingering.Store(a.owner)
 			}
 			p.listen(!yield)
 			close(done)
@@ -205,7 +211,7 @@ func (d *Datagrams) Drain(ctx context.Context, since time.Time) (cut, older int)
 	return cut, older
 }
 
-// visit calls look on the loop of every socket, and returns the sums of the
+// visit calls look for every lane of every socket, and returns the sums of the
 // results.
 func (d *Datagrams) visit(look func(*packets) (int, int)) (a, b int) {
 	d.mu.Lock()
@@ -221,8 +227,12 @@ func (d *Datagrams) visit(look func(*packets) (int, int)) (a, b int) {
 	waiting := 0
 	for _, p := range all {
 		if p.post(func() {
-			a, b := look(p)
-			answers <- answer{a, b}
+			var sum answer
+			p.eachLane(func(lane *packets) {
+				a, b := look(lane)
+				sum = answer{sum.a + a, sum.b + b}
+			})
+			answers <- sum
 		}) {
 			waiting++
 		}

@@ -41,10 +41,11 @@ func (d *Datagrams) flowLimit(now time.Duration) int {
 	return int(d.limit.Load())
 }
 
-// fullest returns the socket with the most flows. In a tie, it returns p.
+// fullest returns the reader of the socket with the most flows. In a tie, that is the socket of p.
 func (d *Datagrams) fullest(p *packets) *packets {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	p = p.reader
 	for _, other := range d.sockets {
 		if other.flows.Load() > p.flows.Load() {
 			p = other
@@ -62,8 +63,7 @@ func (p *packets) makeRoom() bool {
 		return true
 	}
 	fullest := p.d.fullest(p)
-	if fullest == p {
-		p.evict(excess, nil)
+	if fullest == p.reader && p.evict(excess, nil) > 0 {
 		return true
 	}
 	fullest.evictSoon(func() int { return p.d.Open() - limit })
@@ -74,27 +74,31 @@ func (p *packets) makeRoom() bool {
 // that ran before an upgrade, or connections have them then. It reports whether one is free now.
 func (p *packets) freePorts(f *flow) bool {
 	fullest := p.d.fullest(p)
-	if p.flows.Load() >= fullest.flows.Load()/8 && p.evict(int(p.flows.Load())/8+1, f) {
+	if p.flows.Load() >= fullest.flows.Load()/8 && p.evict(p.size/8+1, f) > 0 {
 		return true
 	}
-	if fullest != p {
+	if fullest != p || p.flows.Load() > int64(p.size) { // Other lanes have flows.
 		fullest.evictSoon(func() int { return int(fullest.flows.Load())/8 + 1 })
 	}
 	return false
 }
 
-// evictSoon asks the loop of p to evict as many flows as count returns then. Any goroutine may call it.
+// evictSoon asks the reader p to evict as many flows of its port as count returns then. Any goroutine may call it.
 func (p *packets) evictSoon(count func() int) {
 	if !p.evicts.Swap(true) {
 		p.post(func() {
 			p.evicts.Store(false)
-			p.evict(count(), nil)
+			n, lanes := count(), len(p.lanes.all)
+			p.eachLane(func(lane *packets) {
+				n -= lane.evict((n+lanes-1)/lanes, nil)
+				lanes--
+			})
 		})
 	}
 }
 
-// evict ends up to n of the flows that have been idle longest, except the flow keep. It reports whether it has ended any.
-func (p *packets) evict(n int, keep *flow) (ended bool) {
+// evict ends up to n of the lane's flows that have been idle longest, except the flow keep. It returns their number.
+func (p *packets) evict(n int, keep *flow) (ended int) {
 	for range min(n, mostEvicted) {
 		f := p.oldest.next
 		if f == keep {
@@ -103,15 +107,14 @@ func (p *packets) evict(n int, keep *flow) (ended bool) {
 		if f == &p.oldest {
 			break
 		}
-		if p.now.Sub(p.warned) >= time.Minute {
-			p.warned = p.now
+		if next := p.nextWarn.Load(); int64(p.clock) >= next && p.nextWarn.CompareAndSwap(next, int64(p.clock+time.Minute)) {
 			p.d.log.Warn("UDP flows end before their timeout, since there are too many of them", "listener", f.l.Name,
 				"flows", p.d.Open(), "idle", p.now.Sub(f.active).Round(time.Millisecond),
 				"remedy", "set datagrams.responses or a shorter timeouts.idle, or raise net.ipv4.ip_local_port_range and the limit of open files")
 		}
 		p.d.Evicted.Add(1)
 		p.end(f, evicted)
-		ended = true
+		ended++
 	}
 	return ended
 }

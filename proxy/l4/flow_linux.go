@@ -55,7 +55,7 @@ type flow struct {
 // begin makes a flow. It returns nil if a limit is reached or no server is available.
 // Datagrams do not wait in a pool's queue.
 func (p *packets) begin(key flowKey) *flow {
-	l := cmp.Or(p.owner, p.lingering)
+	l := cmp.Or(p.owner, p.lingering.Load())
 	if l == nil {
 		return nil
 	}
@@ -67,18 +67,18 @@ func (p *packets) begin(key flowKey) *flow {
 	}
 	f := &flow{key: key, l: l, frontend: at, client: key.client.addrPort(), pool: at.Pool, fd: -1, began: p.now, active: p.now, looked: p.clock, vetted: p.clock}
 	l.Accepted.Add(1)
-	l.Clients.Note(0, f.client.Addr(), p.clock, tally.Load{Connections: 1})
+	l.Clients.Note(p.loop.number, f.client.Addr(), p.clock, tally.Load{Connections: 1})
 	if !p.admit(f) {
 		l.Failed.Add(1)
-		l.Clients.Note(0, f.client.Addr(), p.clock, tally.Load{Refusals: 1})
+		l.Clients.Note(p.loop.number, f.client.Addr(), p.clock, tally.Load{Refusals: 1})
 		l.Requests.Add(1)
 		return nil
 	}
 	room := p.makeRoom()
 	p.flows.Add(1)
 	l.Open.Add(1)
-	f.prev, f.next = p.oldest.prev, &p.oldest
-	f.prev.next, p.oldest.prev = f, f
+	p.link(f)
+	p.begun++
 	p.table[key] = f
 	p.d.open.Add(1)
 	if !room {
@@ -170,19 +170,35 @@ func (p *packets) dial(f *flow, server netip.AddrPort) error {
 		_ = unix.Close(fd)
 		return err
 	}
+	if err := p.watch(f, fd); err != nil {
+		_ = unix.Close(fd)
+		return err
+	}
+	return nil
+}
+
+// watch makes fd the socket of f, and asks for its events.
+func (p *packets) watch(f *flow, fd int) error {
 	slot := len(p.slots)
 	if n := len(p.free); n > 0 {
 		slot, p.free = p.free[n-1], p.free[:n-1]
 	} else {
 		p.slots = append(p.slots, nil)
 	}
-	if err := p.loop.epoll.watch(fd, p.wakefd, slot); err != nil {
+	if err := p.epoll.watch(fd, p.wakefd, slot); err != nil {
 		p.free = append(p.free, slot)
-		_ = unix.Close(fd)
 		return err
 	}
 	p.slots[slot], f.slot, f.fd = f, slot, fd
 	return nil
+}
+
+// release takes the socket from f, and returns it.
+func (p *packets) release(f *flow) (fd int) {
+	p.slots[f.slot] = nil
+	p.free = append(p.free, f.slot)
+	fd, f.fd = f.fd, -1
+	return fd
 }
 
 func (p *packets) failed(f *flow, err error) {
@@ -196,10 +212,7 @@ func (p *packets) failed(f *flow, err error) {
 // hangUp closes the socket to the server, and reports the outcome to the pool.
 func (p *packets) hangUp(f *flow, kind pool.OutcomeKind) {
 	if f.fd >= 0 {
-		_ = unix.Close(f.fd)
-		p.slots[f.slot] = nil
-		p.free = append(p.free, f.slot)
-		f.fd = -1
+		_ = unix.Close(p.release(f))
 	}
 	f.pick.end(kind, p.clock)
 }
@@ -326,9 +339,21 @@ func (p *packets) heard(f *flow, n int) {
 func (p *packets) touch(f *flow) {
 	f.active = p.now
 	p.loop.pace.Seen(&f.seen)
-	f.prev.next, f.next.prev = f.next, f.prev
+	p.unlink(f)
+	p.link(f)
+}
+
+// link adds f to the end of the list of flows.
+func (p *packets) link(f *flow) {
 	f.prev, f.next = p.oldest.prev, &p.oldest
 	f.prev.next, p.oldest.prev = f, f
+	p.size++
+}
+
+// unlink reverts link.
+func (p *packets) unlink(f *flow) {
+	f.prev.next, f.next.prev = f.next, f.prev
+	p.size--
 }
 
 // end ends f. It reports a good outcome for the server, since a dead server would have
@@ -344,10 +369,13 @@ func (p *packets) end(f *flow, why reason) {
 	if f.frontend.Clients != nil {
 		f.frontend.Clients.Release(f.place)
 	}
-	f.prev.next, f.next.prev = f.next, f.prev
+	p.unlink(f)
 	p.detach(f)
-	if p.flows.Add(-1) == 0 {
-		p.lingering = nil
+	if p.flows.Add(-1) == 0 && p.owner == nil {
+		p.lingering.Store(nil)
+		if p != p.reader {
+			p.reader.post(func() {}) // Its loop then checks whether the port is over.
+		}
 	}
 	if why != noReason {
 		f.l.Failed.Add(1)
@@ -355,9 +383,9 @@ func (p *packets) end(f *flow, why reason) {
 	f.l.Requests.Add(1)
 	f.l.Tally.Note(why.isError(), 0)
 	f.l.Ended.Add(why.String())
-	f.l.Traffic.Stream(0, lasted, f.bytesIn, f.bytesOut)
-	f.pool.Traffic.Stream(0, lasted, f.bytesIn, f.bytesOut)
-	f.l.Clients.Note(0, f.client.Addr(), p.clock, tally.Load{Bytes: uint64(f.bytesIn + f.bytesOut)})
+	f.l.Traffic.Stream(p.loop.number, lasted, f.bytesIn, f.bytesOut)
+	f.pool.Traffic.Stream(p.loop.number, lasted, f.bytesIn, f.bytesOut)
+	f.l.Clients.Note(p.loop.number, f.client.Addr(), p.clock, tally.Load{Bytes: uint64(f.bytesIn + f.bytesOut)})
 	f.l.Open.Add(-1)
 	p.record(f, why)
 	if p.d.open.Add(-1) == 0 {
@@ -390,5 +418,5 @@ func (p *packets) count(before time.Time) (all, older int) {
 			older++
 		}
 	}
-	return int(p.flows.Load()), older
+	return p.size, older
 }

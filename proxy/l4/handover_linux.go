@@ -31,7 +31,7 @@ func (d *Datagrams) Flows() (all []Flow) {
 		for _, f := range p.table {
 			all = append(all, Flow{p.address, f.client, f.serverName})
 		}
-		if in := d.inherited.Load(); in != nil {
+		if in := d.inherited.Load(); in != nil && p == p.reader {
 			in.mu.Lock()
 			defer in.mu.Unlock()
 			for key, server := range in.servers {

@@ -17,9 +17,10 @@ import (
 )
 
 // packetLoop is a goroutine that serves UDP sockets. All sockets begin on one loop, where they share its wake-ups. A loop
-// that gets no pause passes sockets to other loops, of which there is at most one for each CPU.
+// that gets no pause passes sockets, or shares of their flows, to other loops, of which there is at most one for each CPU.
 type packetLoop struct {
 	d       *Datagrams
+	number  int // It selects the shards of counters.
 	epoll   epoll
 	waiting atomic.Bool // The loop has nothing to do at this moment.
 	arrived []*packets  // These are not in sockets yet. d.mu guards the list.
@@ -28,6 +29,9 @@ type packetLoop struct {
 	sockets map[int]*packets // The key is wakefd, which events have as the number of the socket.
 	due     time.Time        // No socket is due before this time. Zero means never.
 	paused  time.Duration    // This is when the loop last waited, or tried to pass a socket on.
+	now     time.Time        // This is when the round began.
+	clock   time.Duration    // This is the same time by package clock.
+	behind  bool             // The round has left datagrams in a socket.
 	pace    loop.Pace
 	batch   cores.Batch
 	in      *batch
@@ -43,7 +47,7 @@ func (d *Datagrams) place(p *packets, l *packetLoop) error {
 		if err != nil {
 			return err
 		}
-		l = &packetLoop{d: d, epoll: e, sockets: map[int]*packets{}, paused: clock.Now(), in: newBatch()}
+		l = &packetLoop{d: d, number: len(d.loops), epoll: e, sockets: map[int]*packets{}, paused: clock.Now(), in: newBatch()}
 	}
 	for slot, fd := range p.watched {
 		if err := l.epoll.watch(fd, p.wakefd, slot); err != nil {
@@ -54,7 +58,7 @@ func (d *Datagrams) place(p *packets, l *packetLoop) error {
 			return err
 		}
 	}
-	l.arrived = append(l.arrived, p)
+	p.epoll, l.arrived = l.epoll, append(l.arrived, p)
 	p.post(func() {}) // The event makes the loop find the socket, and learn when it is due.
 	if fresh {
 		d.loops = append(d.loops, l)
@@ -73,7 +77,7 @@ func (l *packetLoop) run() {
 	defer l.pace.End()
 	var events []unix.EpollEvent
 	for len(l.sockets) > 0 || l.adopt() {
-		events = l.wait(len(events) > 1)
+		events = l.wait(len(events) > 1 || l.behind)
 		l.round(events)
 		l.settleDue()
 	}
@@ -81,33 +85,42 @@ func (l *packetLoop) run() {
 
 // round handles events.
 func (l *packetLoop) round(events []unix.EpollEvent) {
-	now, ticks := time.Now(), clock.Now()
+	l.now, l.clock, l.behind = time.Now(), clock.Now(), false
 	for _, e := range events {
 		p := l.socket(e)
 		if p == nil {
 			continue
 		}
 		if !p.active {
-			p.active, p.now, p.clock = true, now, ticks
+			p.active = true
 			l.active = append(l.active, p)
 		}
 		if e.Pad == wakeSlot { // This comes first, so that a new acceptor gets the datagrams that already wait.
+			p.enter(l)
 			p.woken()
+			p.leave()
 		}
 	}
 	for _, e := range events {
-		if p := l.sockets[int(e.Fd)]; p != nil && p.active {
+		if p := l.sockets[int(e.Fd)]; p != nil && p.active && e.Pad != wakeSlot {
+			p.enter(l)
 			p.event(int(e.Pad))
+			p.leave()
 		}
 	}
-	open := l.active[:0]
+	end, busy := clock.Now(), len(l.active)
+	readers := l.active[:0]
 	for _, p := range l.active {
-		if closed := l.settle(p); !closed {
-			open = append(open, p)
+		if closed := l.settle(p, end-l.clock); !closed && p == p.reader {
+			readers = append(readers, p)
 		}
 	}
-	if len(open) > 1 {
-		l.spread(open)
+	if len(readers) > 0 && end-l.paused >= l.d.spreadAfter {
+		if busy > 1 {
+			l.spread(readers)
+		} else {
+			l.divide(readers[0])
+		}
 	}
 	clear(l.active)
 	l.active = l.active[:0]
@@ -127,7 +140,7 @@ func (l *packetLoop) adopt() bool {
 	l.d.mu.Lock()
 	defer l.d.mu.Unlock()
 	for _, p := range l.arrived {
-		p.loop, l.sockets[p.wakefd] = l, p
+		l.sockets[p.wakefd] = p
 	}
 	if l.arrived = nil; len(l.sockets) > 0 {
 		return true
@@ -161,9 +174,15 @@ func (l *packetLoop) wait(likely bool) []unix.EpollEvent {
 	return l.epoll.sleep(l.events[:], max(time.Until(l.due), loop.Tick))
 }
 
-// settle ends the turn of a socket, and closes the socket if nothing uses it any more.
-func (l *packetLoop) settle(p *packets) (closed bool) {
+// settle ends a lane's part in a round of some length, and closes the lane if nothing uses it any more.
+func (l *packetLoop) settle(p *packets, round time.Duration) (closed bool) {
+	p.enter(l)
+	defer p.leave()
 	p.active = false
+	p.worked += round
+	if p == p.reader {
+		p.review()
+	}
 	p.expire()
 	if p.over() {
 		l.forget(p)
@@ -181,13 +200,15 @@ func (l *packetLoop) settleDue() {
 		return
 	}
 	l.due = time.Time{}
-	now := time.Now()
+	l.now, l.clock = time.Now(), clock.Now()
 	for _, p := range l.sockets {
-		if due := p.due(); due.IsZero() || due.After(now) {
+		p.enter(l)
+		due := p.due()
+		p.leave()
+		if due.IsZero() || due.After(l.now) {
 			l.due = earlier(l.due, due)
 		} else {
-			p.now, p.clock = now, clock.Now()
-			l.settle(p)
+			l.settle(p, 0)
 		}
 	}
 }
@@ -215,6 +236,20 @@ func (l *packetLoop) spread(active []*packets) {
 		l.forget(p)
 		delete(l.sockets, p.wakefd)
 	}
+}
+
+// divide gives the port of the reader p more lanes, if it alone has left this loop no pause for too long. That time is
+// longer than for a move, since more lanes take more CPU time, and one delay of the thread proves no overload.
+func (l *packetLoop) divide(p *packets) {
+	if clock.Now()-l.paused < 3*l.d.spreadAfter+time.Duration(p.size)*delayPerFlow {
+		return
+	}
+	p.enter(l)
+	defer p.leave()
+	if p.flows.Load() > 1 || p.begun > 1 { // One flow cannot be divided.
+		p.widen()
+	}
+	p.begun, l.paused, l.due = 0, clock.Now(), earlier(l.due, p.due())
 }
 
 // forget stops the events of p. Closing a descriptor does not do that while it has a duplicate (epoll(7)).

@@ -14,42 +14,61 @@ import (
 	"github.com/pharos-lb/pharos/proxy/observe/accesslog"
 )
 
-// packets has one UDP socket and its flows. Fields without a comment on locking
-// are used only by the loop that has the socket.
-type packets struct {
+// port is one UDP socket. Its flows are in one lane, or in several while one loop is too slow for them.
+type port struct {
 	d       *Datagrams
 	address netip.AddrPort
 	fd      int
-	wakefd  int
+	reader  *packets      // This lane reads the socket, and lasts as long as it.
 	closed  chan struct{} // It is closed after the descriptors.
 
 	holds   int  // number of acceptors that are not stopped; guarded by d.mu
 	started bool // an acceptor was started; guarded by d.mu
 
+	flows     atomic.Int64                      // It also counts the flows that have left their table.
+	lingering atomic.Pointer[listener.Listener] // It gets new flows while there is no owner: see Linger.
+	evicts    atomic.Bool                       // Another socket has asked for room.
+	backlog   atomic.Int64                      // This is when the reader last got a full batch, by package clock.
+	nextWarn  atomic.Int64                      // No eviction is logged before this time.
+
+	// Only the reader's loop uses these fields.
+	drops uint32 // The kernel had dropped this many datagrams at the last full batch.
+	lanes lanes
+}
+
+// packets is a lane: it has the flows of a port, or a share of them. Fields without a comment on locking
+// are used only between enter and leave.
+type packets struct {
+	*port
+	wakefd int
+	active bool // It is in its loop's list for this round. Only that loop uses the field.
+
 	mu     sync.Mutex
 	posted []func() // guarded by mu
+	queue  queue    // guarded by mu
 	ended  bool     // guarded by mu
 
-	flows   atomic.Int64 // It also counts the flows that have left the table.
-	evicts  atomic.Bool  // Another socket has asked for room.
-	backlog atomic.Int64 // This is when the loop last read a full batch, by package clock.
-	drops   uint32       // The kernel had dropped this many datagrams then.
-	warned  time.Time    // This is when an eviction was last logged.
+	turn sync.Mutex  // The reader may take the turns of other lanes during its own, but never the reverse.
+	loop *packetLoop // It has the turn.
 
+	epoll       epoll // It belongs to the loop that waits for this lane.
 	sourcePorts socket.SourcePorts
 
-	lingering *listener.Listener // It gets new flows while there is no owner: see Linger.
 	owner     *listener.Listener // listener for new flows; nil: no new flows are accepted
-	deaf      bool               // do not read from clients, since no acceptor has started, or another process reads
+	deaf      bool               // do not read from clients, since no acceptor has started, or another process or lane reads
+	retired   bool               // The port no longer uses this lane.
 	table     map[flowKey]*flow
 	slots     []*flow // by the number in epoll's events; 0 is wakefd, 1 is fd
 	free      []int
 	oldest    flow // head of the list of flows, the longest idle one first
+	size      int  // length of that list
+	begun     int  // number of new flows since the port last tried to get more lanes
 	idle      time.Duration
 	now       time.Time
 	clock     time.Duration // the same time by package clock, for the pools
-	loop      *packetLoop
-	active    bool // It is in the loop's list for this round.
+	worked    time.Duration // length of the rounds with this lane since the last review
+	forwarded uint64        // These datagrams are not in d.Forwarded yet, which all loops share.
+	taken     queue         // It is empty, and replaces queue when that is taken.
 	spare     spareRoom
 
 	accessed *accesslog.Buffer // nil: nothing is logged
@@ -63,20 +82,42 @@ const (
 	maxBatches = 4 // to read from one socket before the others have their turn
 )
 
-func newPackets(d *Datagrams, fd int, address netip.AddrPort) (*packets, error) {
-	p := &packets{d: d, address: address, fd: fd, table: make(map[flowKey]*flow), slots: make([]*flow, firstSlot), deaf: true, closed: make(chan struct{})}
+// newPort returns the reader of a new port.
+func newPort(d *Datagrams, fd int, address netip.AddrPort) (*packets, error) {
+	p, err := newLane(&port{d: d, address: address, fd: fd, closed: make(chan struct{})})
+	if err != nil {
+		return nil, err
+	}
+	p.reader, p.lanes.all = p, []*packets{p}
+	enlargeQueue(fd)
+	p.drops = kernelDrops(fd) // Another process may have used the socket before.
+	return p, nil
+}
+
+func newLane(of *port) (*packets, error) {
+	p := &packets{port: of, table: make(map[flowKey]*flow), slots: make([]*flow, firstSlot), deaf: true}
 	p.oldest.prev, p.oldest.next = &p.oldest, &p.oldest
-	if d.access != nil {
-		p.accessed = d.access.Buffer()
+	if p.d.access != nil {
+		p.accessed = p.d.access.Buffer()
 	}
 	var err error
 	if p.wakefd, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); err != nil {
 		return nil, os.NewSyscallError("eventfd", err)
 	}
-	enlargeQueue(fd)
-	p.drops = kernelDrops(fd) // Another process may have used the socket before.
 	return p, nil
 }
+
+// enter gives the lane's turn to the calling loop.
+func (p *packets) enter(l *packetLoop) {
+	p.turn.Lock()
+	p.loop = l
+	if l.clock > p.clock { // The previous turn may have been that of a loop whose round began later.
+		p.now, p.clock = l.now, l.clock
+	}
+}
+
+// leave ends the turn.
+func (p *packets) leave() { p.turn.Unlock() }
 
 // listen starts or stops reading from clients.
 func (p *packets) listen(on bool) {
@@ -85,17 +126,20 @@ func (p *packets) listen(on bool) {
 	}
 	p.deaf = !on
 	if on {
-		if err := p.loop.epoll.watch(p.fd, p.wakefd, socketSlot); err != nil {
+		if err := p.epoll.watch(p.fd, p.wakefd, socketSlot); err != nil {
 			p.d.log.Error("a UDP socket failed", "address", p.address, "error", err)
 		}
 		return
 	}
-	p.loop.epoll.forget(p.fd)
+	p.epoll.forget(p.fd)
 }
 
 func (p *packets) close() {
-	_ = unix.Close(p.fd)
 	_ = unix.Close(p.wakefd)
+	if p == p.reader {
+		_ = unix.Close(p.fd)
+		close(p.closed)
+	}
 }
 
 // watched yields the descriptors for which the socket's loop waits.
@@ -118,19 +162,27 @@ func (p *packets) post(f func()) bool {
 		return false
 	}
 	p.posted = append(p.posted, f)
-	_, _ = unix.Write(p.wakefd, []byte{1, 0, 0, 0, 0, 0, 0, 0})
+	p.wake()
 	return true
 }
 
-// woken runs the functions that were posted.
+// wake causes an event for the lane, which must not have ended.
+func (p *packets) wake() { _, _ = unix.Write(p.wakefd, []byte{1, 0, 0, 0, 0, 0, 0, 0}) }
+
+// woken runs the functions that were posted, and forwards the datagrams that the reader has queued.
 func (p *packets) woken() {
 	var b [8]byte
 	_, _ = unix.Read(p.wakefd, b[:])
 	p.runPosted()
+	p.forwardQueued()
 }
 
-// expire ends the flows that are idle, and flushes the log if that is due.
+// expire ends the flows that are idle, flushes the log if that is due, and publishes the count of datagrams.
 func (p *packets) expire() {
+	if p.forwarded > 0 {
+		p.d.Forwarded.Add(p.forwarded)
+		p.forwarded = 0
+	}
 	if p.owner != nil {
 		p.idle = p.owner.Frontend().Stream.Idle
 	}
@@ -142,21 +194,23 @@ func (p *packets) expire() {
 	}
 }
 
-// finish closes a socket that is over.
+// finish closes a lane that is over.
 func (p *packets) finish() {
 	p.runPosted() // callers of post may be waiting for this
 	p.flush()
 	p.close()
-	close(p.closed)
 }
 
-// due returns when the next flow becomes idle, or the log must be flushed. It is zero if neither will happen.
+// due returns when the next flow becomes idle, the log must be flushed, or the lanes reviewed. It is zero if none of that will happen.
 func (p *packets) due() (at time.Time) {
 	if first := p.oldest.next; first != &p.oldest {
 		at = first.active.Add(p.idle)
 	}
 	if p.unlogged() {
 		at = earlier(at, p.flushed.Add(flushLogEvery))
+	}
+	if p == p.reader && len(p.lanes.all) > 1 {
+		at = earlier(at, p.lanes.since.Add(p.d.reviewEvery))
 	}
 	return at
 }
@@ -171,10 +225,23 @@ func (p *packets) flush() {
 	}
 }
 
-// over reports whether the socket should be closed, because there are neither
-// acceptors nor flows.
+// over reports whether the lane should be closed. The reader is over when the port has neither acceptors nor flows.
 func (p *packets) over() bool {
+	if !p.retired && (p != p.reader || !p.unused()) {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.ended = true
+	return true
+}
+
+// unused removes the port and returns true if it has neither acceptors nor flows. p is the reader.
+func (p *packets) unused() bool {
 	if p.owner != nil || p.flows.Load() > 0 {
+		return false
+	}
+	if p.narrow(1); p.flows.Load() > 0 { // A queued datagram may have started a flow.
 		return false
 	}
 	p.d.mu.Lock()
@@ -185,14 +252,11 @@ func (p *packets) over() bool {
 	if p.d.sockets[p.address] == p {
 		delete(p.d.sockets, p.address)
 	}
-	p.mu.Lock()
-	p.ended = true
-	p.mu.Unlock()
 	return true
 }
 
 // held reports whether an acceptor is not stopped.
-func (p *packets) held() bool {
+func (p *port) held() bool {
 	p.d.mu.Lock()
 	defer p.d.mu.Unlock()
 	return p.holds > 0
@@ -210,7 +274,6 @@ func (p *packets) runPosted() {
 
 func (p *packets) event(slot int) {
 	switch slot {
-	case wakeSlot:
 	case socketSlot:
 		p.fromClients()
 	default:
@@ -227,6 +290,7 @@ func (p *packets) fromClients() {
 	if p.deaf || p.owner == nil && p.held() {
 		return // another process reads, or another acceptor is about to start
 	}
+	defer p.lanes.wake()
 	for batch := range maxBatches {
 		n, errno := p.loop.in.receive(p.fd, true)
 		if errno != 0 {
@@ -237,24 +301,34 @@ func (p *packets) fromClients() {
 		}
 		for i := range n {
 			key := flowKey{p.loop.in.from[i], p.loop.in.controls[i].answer()}
-			f := p.table[key]
-			if f == nil {
-				if p.d.Probes != nil && p.d.Probes.Are(key.client.addrPort()) {
-					p.loop.in.echo(p.fd, i, &key)
-					continue
-				}
-				if f = p.begin(key); f == nil {
-					p.d.Dropped.Add(1)
-					continue
-				}
+			if lane := p.lanes.of(&key); lane != p {
+				p.pass(lane, &key, p.loop.in.datagram(i))
+			} else {
+				p.fromClient(&key, p.loop.in.datagram(i))
 			}
-			p.touch(f)
-			p.toServer(f, p.loop.in.datagram(i))
 		}
-		if n < batchSize {
+		if p.lanes.read += n; n < batchSize {
 			return
 		}
 	}
+	p.loop.behind = true
+}
+
+// fromClient forwards a datagram that belongs to this lane.
+func (p *packets) fromClient(key *flowKey, b []byte) {
+	f := p.table[*key]
+	if f == nil {
+		if p.d.Probes != nil && p.d.Probes.Are(key.client.addrPort()) {
+			echo(p.fd, b, *key)
+			return
+		}
+		if f = p.begin(*key); f == nil {
+			p.d.Dropped.Add(1)
+			return
+		}
+	}
+	p.touch(f)
+	p.toServer(f, b)
 }
 
 // toServer forwards one datagram. If the kernel reports an ICMP error that was
@@ -283,7 +357,7 @@ func (p *packets) toServer(f *flow, b []byte) {
 		p.d.Dropped.Add(1) // the socket buffer is full, or the datagram too long
 		return
 	}
-	p.d.Forwarded.Add(1)
+	p.forwarded++
 	f.requests++
 	p.counted(f)
 }
@@ -306,8 +380,9 @@ func (p *packets) fromServer(f *flow) {
 		p.touch(f)
 		p.heard(f, n)
 		sent := p.loop.in.reply(p.fd, n, &f.key.client, &f.key.local)
-		p.d.Forwarded.Add(uint64(sent))
-		p.d.Dropped.Add(uint64(n - sent))
+		if p.forwarded += uint64(sent); sent < n {
+			p.d.Dropped.Add(uint64(n - sent))
+		}
 		if !p.counted(f) || n < batchSize {
 			return
 		}
