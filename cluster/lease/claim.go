@@ -158,8 +158,14 @@ func (m *Machine) step(resource string, c *claim, now time.Duration) {
 	}
 	until, majority := m.until(c)
 	if c.claim.Epoch > 0 && majority && now >= until || c.claim.Epoch > 0 && c.held && !majority {
+		stalled := majority && now >= c.renewAt
 		m.giveUp(resource, c, now) // the quorum is lost, and a claim never gets it back
 		c.tryAt = now + m.chance(c.want.Renew)
+		if stalled {
+			// This node was too late to renew, and the members may be fine. Their votes outlast the lease. If the new ask
+			// reaches them together with the release, no other node gets in between.
+			c.tryAt = now
+		}
 	}
 	switch {
 	case c.claim.Epoch == 0:
