@@ -32,8 +32,8 @@ type ARP struct {
 	// PreemptDelay is how long the preferred node must have been back before the VIP moves.
 	PreemptDelay *time.Duration `json:"preempt_delay" default:"10s" range:"0s..1h"`
 	Takeover     Takeover       `json:"takeover" default:"last-resort" words:"strict last-resort"` // what happens to the VIP while there is no quorum, so that no node can get the lease; strict prevents split brain
-	// Lease is how long an unreachable node keeps the VIP before another takes over. Below 250ms, a busy node may lose it.
-	Lease time.Duration `json:"lease" default:"250ms" range:"100ms..2s"`
+	// Lease is how long an unreachable node keeps the VIP before another takes over. A node that gets no CPU time for half of it may lose the VIP.
+	Lease time.Duration `json:"lease" default:"250ms" range:"50ms..2s"`
 }
 
 // ARPNode overrides the ARP settings for one node.

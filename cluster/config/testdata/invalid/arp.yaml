@@ -22,7 +22,7 @@ vips:
       preempt: maybe
       preempt_delay: 2h
       takeover: never
-      lease: 50ms
+      lease: 20ms
       leases: 50ms
   - name: home
     addresses: [198.51.100.4]

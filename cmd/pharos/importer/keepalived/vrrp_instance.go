@@ -279,6 +279,9 @@ func isOwner(d *directive.Directive) bool {
 // says reports whether the last setting of a name has a value.
 func says(d *directive.Directive, name, value string) bool { return d.Last(name).Arg(1) == value }
 
+// shortestLease is above the schema's minimum, since a shorter lease needs a node that has priority over other programs.
+const shortestLease = 100 * time.Millisecond
+
 // interval converts advert_int. Its default of 1s has a silent node replaced after 3s, and the default of
 // Pharos is shorter. More than that is for slow links.
 func (c *vrrpConverter) interval(i *instance, s *directive.Directive) {
@@ -286,7 +289,7 @@ func (c *vrrpConverter) interval(i *instance, s *directive.Directive) {
 	case 1:
 		c.Say(s, importer.NotNeeded, "an unresponsive node loses the VIP after only 250 ms; set vips.arp.lease to change this")
 	default:
-		i.arp().Lease = max(allowed.Lease.Low, time.Duration(min(3*seconds, allowed.Lease.High.Seconds())*1000)*time.Millisecond)
+		i.arp().Lease = max(shortestLease, time.Duration(min(3*seconds, allowed.Lease.High.Seconds())*1000)*time.Millisecond)
 		c.Say(s, importer.Converted, "an unresponsive node loses the VIP after vips.arp.lease")
 		c.Keep(s, &i.vip.Comments, "arp.lease")
 	}

@@ -28,7 +28,7 @@ type Claim struct {
 type Limits struct {
 	// Turn is the shortest allowed time between two claims of the same holder if another
 	// machine has claimed the address in between. In less time, an address cannot go to
-	// another holder and back, since a lease lasts at least 100 ms. So both machines had it
+	// another holder and back, since a lease lasts at least 50 ms. So both machines had it
 	// at the same time. Turn must be longer than the time between two questions.
 	Turn time.Duration
 	// Announce is the time in which a new holder must announce itself after its first claim.
