@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -27,8 +28,9 @@ func newFailoverCommand(pharos *string) *cobra.Command {
 		Use:   "failover",
 		Short: "Compare Pharos failover with keepalived, FRR's BGP and DNS round robin",
 		Long: fmt.Sprintf(`This benchmark breaks one node of a lab, and repairs it, while a client makes a new
-connection every 2 ms. It tests Pharos, keepalived and FRR's BGP without BFD in turn,
-the latter two with HAProxy, and prints what the client saw and the ratios. Each round
+connection every 2 ms. It tests Pharos, keepalived and FRR's BGP in turn, the latter
+two with HAProxy, and prints what the client saw and the ratios. A time in a name is
+the interval of BFD or VRRP, or the lease. frr-bgp has no BFD. Each round
 uses a new lab, and takes 15 to 30 s. It needs Debian's keepalived, haproxy and frr.
 
 With dns-round-robin, a name has the addresses of two servers, with a TTL of 60 s, and
@@ -77,6 +79,47 @@ The faults: %s.`, strings.Join(allContenders, "\n  "), strings.Join(allFaults, "
 	flags.DurationVar(&o.MaxLate, "max-late", oracle.DefaultMaxLate, "maximum delay in sending a probe; a longer delay makes the round invalid")
 	flags.BoolVar(&check, "check", false, "exit with an error if a figure falls short of the goal")
 	flags.StringVar(&o.Lab, "name", "failover", "name of the lab, if several are running")
+	output.add(cmd)
+	cmd.AddCommand(newSoakCommand(pharos))
+	return cmd
+}
+
+func newSoakCommand(pharos *string) *cobra.Command {
+	var (
+		o      failover.SoakOptions
+		check  bool
+		output format
+	)
+	cmd := &cobra.Command{
+		Use:   "soak",
+		Short: "Count false failovers under full load",
+		Long: `This benchmark runs contenders side by side, each in its own lab, while wrk sends as
+many requests as it can from each lab's client. Nothing is broken, so each failover is
+a false one: the router drops a node from the VIP's route, or the client learns another
+MAC address for the VIP. It needs Debian's wrk.`,
+		Example: "  pharos-bench failover soak\n  pharos-bench failover soak --contender pharos-arp-50ms,keepalived-10ms --duration 1m",
+		Args:    cli.Args(0, 0, "no arguments"),
+	}
+	cmd.RunE = labcmd.InNamespace(true, func(cmd *cobra.Command, _ []string) error {
+		if err := o.Validate(); err != nil {
+			return cli.Usage(cmd, "%v", err)
+		}
+		o.Binary = *pharos
+		o.Progress = cli.Progress(cmd.ErrOrStderr())
+		ctx, stop := cli.Interruptible(cmd)
+		defer stop()
+		report, err := failover.RunSoak(ctx, o)
+		if err != nil {
+			return err
+		}
+		return output.show(cmd.OutOrStdout(), report, check && len(report.Faults) > 0)
+	})
+	flags := cmd.Flags()
+	flags.StringSliceVar(&o.Contenders, "contender", []string{"pharos-bgp-15ms", "pharos-arp-50ms"}, "contenders to run")
+	flags.DurationVar(&o.Duration, "duration", 10*time.Minute, "how long the load lasts")
+	flags.IntVar(&o.Nice, "nice", 0, "nice value of wrk, for a machine that has other work")
+	flags.BoolVar(&check, "check", false, "exit with an error if Pharos has a false failover")
+	flags.StringVar(&o.Lab, "name", "soak", "prefix of the labs' names, if several are running")
 	output.add(cmd)
 	return cmd
 }

@@ -2,10 +2,12 @@ package failover
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/pharos-lb/pharos/lab/deploy"
@@ -81,7 +83,7 @@ func keepalivedOf(conf string) program {
 // which root is in the group that FRR requires. Package netns does the same for the router.
 const inVTYGroup = `mount --bind "$0" /etc/group && exec "$@"`
 
-// announceByBGP returns FRR's bgpd for a node, with zebra, which it needs.
+// announceByBGP returns FRR's bgpd for a node, with zebra, which it needs, and bfdd if the contender has BFD.
 func (c Contender) announceByBGP(lab *netns.Lab, n netns.Node, _ int) ([]program, error) {
 	_, router, err := lab.Cable(n.Name)
 	if err != nil {
@@ -96,13 +98,17 @@ func (c Contender) announceByBGP(lab *netns.Lab, n netns.Node, _ int) ([]program
 	if err != nil {
 		return nil, err
 	}
-	b := bgpdNode{name: n.Name, address: n.Addresses[0], router: gateway, asn: 65010, remote: 65000, vip: lab.VIPs()[0]}
+	b := bgpdNode{name: n.Name, address: n.Addresses[0], router: gateway, asn: 65010, remote: 65000, vip: lab.VIPs()[0], bfd: c.bfd > 0}
 	bus := filepath.Join(dir, "zserv.api")
 	var programs []program
 	for _, d := range []struct{ name, config, socket string }{
 		{"zebra", zebraConfig(n.Name), bus},
+		{"bfdd", strings.Join(bfdProfile(c.bfd), "\n") + "\n", filepath.Join(dir, "bfdd.vty")},
 		{"bgpd", b.config(), filepath.Join(dir, "bgpd.vty")},
 	} {
+		if d.name == "bfdd" && !b.bfd {
+			continue
+		}
 		conf, err := write(dir, d.name+".conf", d.config)
 		if err != nil {
 			return nil, err
@@ -111,17 +117,28 @@ func (c Contender) announceByBGP(lab *netns.Lab, n netns.Node, _ int) ([]program
 			"unshare", "--mount", "sh", "-c", inVTYGroup, group, filepath.Join(frrDaemons, d.name), "-u", "root", "-g", "root",
 			"-f", conf, "-i", filepath.Join(dir, d.name+".pid"), "-z", bus, "--vty_socket", dir, "-P", "0",
 		}
-		programs = append(programs, program{name: d.name, argv: argv, files: []string{d.socket}, announces: d.name == "bgpd"})
+		if d.name == "bfdd" {
+			argv = append(argv, "--bfdctl", filepath.Join(dir, "bfdd.sock"))
+		}
+		programs = append(programs, program{name: d.name, argv: argv, files: []string{d.socket}, announces: d.name == "bgpd", realTime: d.name == "bfdd"})
 	}
 	return programs, nil
 }
 
-// withoutBFD takes BFD out of the routers' configuration, for nodes that do not speak it. FRR 10.3 would refuse their BGP sessions.
-func withoutBFD(ctx context.Context, lab *netns.Lab) error {
+// configureRouters gives the routers of a lab the contender's BFD timers. For nodes that do not speak BFD, it turns
+// BFD off, since FRR 10.3 would refuse their BGP sessions.
+func (c Contender) configureRouters(ctx context.Context, lab *netns.Lab) error {
+	lines := bfdProfile(c.bfd)
+	if c.bfd == 0 {
+		lines = []string{"router bgp 65000", "no neighbor NODES bfd profile nodes", "no neighbor NODES bfd"}
+	}
+	argv := []string{"vtysh", "-c", "configure"}
+	for _, line := range lines {
+		argv = append(argv, "-c", line)
+	}
 	for _, r := range lab.NodesOf(topo.RoleRouter) {
-		cmd := lab.Command(ctx, r.Name, "vtysh", "-c", "configure", "-c", "router bgp 65000", "-c", "no neighbor NODES bfd profile nodes", "-c", "no neighbor NODES bfd")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("turn BFD off on %s: %w: %s", r.Name, err, out)
+		if out, err := lab.Command(ctx, r.Name, argv...).CombinedOutput(); err != nil {
+			return fmt.Errorf("configure BFD on %s: %w: %s", r.Name, err, out)
 		}
 	}
 	return nil
@@ -175,6 +192,35 @@ func awaitAllNodes(ctx context.Context, lab *netns.Lab, vip netip.Addr) error {
 			err = fmt.Errorf("the router sends VIP %s to %v, want all %d nodes", vip, hops, nodes)
 		}
 		return err
+	})
+}
+
+// awaitBFD waits until the router has a BFD session with each node, at the contender's interval. A session starts at
+// one packet a second, so a fault before that would take seconds to detect.
+func (c Contender) awaitBFD(ctx context.Context, lab *netns.Lab) error {
+	return await(ctx, upLimit, func(ctx context.Context) error {
+		out, err := lab.Command(ctx, lab.NodesOf(topo.RoleRouter)[0].Name, "vtysh", "-c", "show bfd peers json").Output()
+		if err != nil {
+			return fmt.Errorf("read the router's BFD sessions: %w", err)
+		}
+		var peers []struct {
+			Status   string `json:"status"`
+			Receive  int64  `json:"receive-interval"`
+			Transmit int64  `json:"remote-transmit-interval"`
+		}
+		if err := json.Unmarshal(out, &peers); err != nil {
+			return fmt.Errorf("read the router's BFD sessions: %w", err)
+		}
+		up := 0
+		for _, p := range peers {
+			if p.Status == "up" && max(p.Receive, p.Transmit) == c.bfd.Milliseconds() {
+				up++
+			}
+		}
+		if nodes := len(lab.NodesOf(topo.RoleNode)); up != nodes {
+			return fmt.Errorf("%d of %d nodes have a BFD session at %v", up, nodes, c.bfd)
+		}
+		return nil
 	})
 }
 

@@ -88,11 +88,16 @@ type bgpdNode struct {
 	router      netip.Addr
 	asn, remote int
 	vip         netip.Addr
+	bfd         bool // The session uses the profile of bfdProfile.
 }
 
-// config returns the configuration. It has no BFD, and the shortest hold time that BGP allows
-// (RFC 4271 4.2): the router's session ends 3 s after the last message of a node.
+// config returns the configuration. It has the shortest hold time that BGP allows (RFC 4271 4.2):
+// without BFD, the router's session ends 3 s after the last message of a node.
 func (n bgpdNode) config() string {
+	bfd := ""
+	if n.bfd {
+		bfd = fmt.Sprintf(" neighbor %s bfd profile nodes\n", n.router)
+	}
 	return fmt.Sprintf(`hostname %s
 log stdout informational
 !
@@ -103,14 +108,38 @@ router bgp %d
  neighbor %s remote-as %d
  neighbor %s timers 1 3
  neighbor %s timers connect 1
- !
+%s !
  address-family ipv4 unicast
   network %s/32
  exit-address-family
 exit
 !
 line vty
-`, n.name, n.asn, n.address, n.router, n.remote, n.router, n.router, n.vip)
+`, n.name, n.asn, n.address, n.router, n.remote, n.router, n.router, bfd, n.vip)
+}
+
+// bfdProfile returns the lines that set the timers of FRR's bfdd, on a node or on the lab's router.
+func bfdProfile(interval time.Duration) []string {
+	return []string{
+		"bfd", " profile nodes", "  detect-multiplier 3",
+		fmt.Sprintf("  receive-interval %d", interval.Milliseconds()), fmt.Sprintf("  transmit-interval %d", interval.Milliseconds()),
+		" exit", "exit",
+	}
+}
+
+// withBFD sets the interval of BFD for all neighbors in the lab's configuration of Pharos.
+func withBFD(document []byte, interval time.Duration) ([]byte, error) {
+	var doc struct {
+		Neighbors []map[string]any
+		Rest      map[string]any `yaml:",inline"`
+	}
+	if err := yaml.Load(document, &doc); err != nil {
+		return nil, err
+	}
+	for _, n := range doc.Neighbors {
+		n["bfd"] = map[string]any{"interval": interval.String()}
+	}
+	return yaml.Dump(doc)
 }
 
 // zebraConfig returns the configuration of zebra, which informs bgpd about interfaces. It
@@ -118,7 +147,7 @@ line vty
 func zebraConfig(name string) string {
 	return fmt.Sprintf(`hostname %s
 log stdout informational
-! Without this, FRR 8.4 loses kernel next-hop objects for good when a link flaps.
+! Without this, FRR 8.4 loses kernel next-hop objects permanently when a link flaps.
 no zebra nexthop kernel enable
 !
 line vty

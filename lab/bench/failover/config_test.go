@@ -27,6 +27,17 @@ func TestBGPDConfig(t *testing.T) {
 	n := bgpdNode{name: "n1", address: netip.MustParseAddr("10.0.1.2"), router: netip.MustParseAddr("10.0.1.1"), asn: 65010, remote: 65000, vip: netip.MustParseAddr("198.51.100.1")}
 	golden(t, "bgpd.conf", []byte(n.config()))
 	golden(t, "zebra.conf", []byte(zebraConfig(n.name)))
+	n.bfd = true
+	if want := " neighbor 10.0.1.1 bfd profile nodes\n"; !strings.Contains(n.config(), want) {
+		t.Errorf("%s, want %q in it", n.config(), want)
+	}
+}
+
+func TestWithBFD(t *testing.T) {
+	got, err := withBFD([]byte("neighbors: [{name: a, bfd: {}}, {name: b, bfd: {}}]\npools: [{name: web}]"), fastBFD)
+	if err != nil || strings.Count(string(got), "interval: 15ms") != 2 || !strings.Contains(string(got), "name: web") {
+		t.Errorf("%s, %v, want both intervals and the pool", got, err)
+	}
 }
 
 func TestClusterConfig(t *testing.T) {
@@ -74,7 +85,7 @@ func TestSelect(t *testing.T) {
 	}{
 		{"all", nil, nil, len(Contenders()) + len(Faults()), ""},
 		{"some", []string{"frr-bgp", "pharos-arp"}, []string{"kill"}, 3, ""},
-		{"a contender that there is not", []string{"ucarp"}, nil, 0, `unknown contender "ucarp": it must be one of pharos-bgp, frr-bgp`},
+		{"a contender that there is not", []string{"ucarp"}, nil, 0, `unknown contender "ucarp": it must be one of pharos-bgp, pharos-bgp-15ms`},
 		{"a fault that there is not", nil, []string{"fire"}, 0, `unknown fault "fire": it must be one of kill, silence`},
 		{"a fault that hits none of them", []string{"frr-bgp"}, []string{"partition"}, 0, "none of these faults applies"},
 	} {

@@ -20,9 +20,10 @@ type Contender struct {
 	// Beside are the names of the contenders that it is compared with.
 	Beside []string
 	// NotWorseThan are those in Beside that it must not be worse than. They have comparable
-	// settings: a default is compared with a default, and the fastest setting with all.
+	// settings: a default is compared with a default, and a tuned setting with tuned ones.
 	NotWorseThan []string
 
+	bfd    time.Duration // interval of BFD on the nodes and the router, with a multiplier of 3; 0: no BFD
 	lease  time.Duration // lease time of Pharos on a segment
 	advert time.Duration // advertisement interval of keepalived
 	names  bool          // no address is shared: a name has those of two servers (see roundRobin)
@@ -31,16 +32,28 @@ type Contender struct {
 // These are the contenders that Pharos on a segment is compared with, the slowest first.
 var keepaliveds = []string{"keepalived-1s", "keepalived-100ms", "keepalived-50ms"}
 
+// These are the default interval of BFD, and the fast settings that the manual recommends.
+const (
+	defaultBFD = 50 * time.Millisecond
+	fastBFD    = 15 * time.Millisecond
+	fastLease  = 50 * time.Millisecond
+)
+
 // Contenders returns all contenders, in the order of their turns.
 func Contenders() []Contender {
 	return []Contender{
-		{Name: "pharos-bgp", Ours: true, Beside: []string{"frr-bgp"}},
+		{Name: "pharos-bgp", Ours: true, Beside: []string{"frr-bgp", "frr-bfd"}, bfd: defaultBFD},
+		{Name: "pharos-bgp-15ms", Ours: true, Beside: []string{"frr-bfd-15ms"}, bfd: fastBFD},
 		{Name: "frr-bgp"},
+		{Name: "frr-bfd", bfd: defaultBFD},
+		{Name: "frr-bfd-15ms", bfd: fastBFD},
 		{Name: "pharos-arp", Segment: true, Ours: true, Beside: keepaliveds, NotWorseThan: keepaliveds[:1], lease: 250 * time.Millisecond},
 		{Name: "pharos-arp-100ms", Segment: true, Ours: true, Beside: keepaliveds, NotWorseThan: keepaliveds, lease: 100 * time.Millisecond},
+		{Name: "pharos-arp-50ms", Segment: true, Ours: true, Beside: []string{keepaliveds[2], "keepalived-10ms"}, NotWorseThan: keepaliveds[2:], lease: fastLease},
 		{Name: keepaliveds[0], Segment: true, advert: time.Second},
 		{Name: keepaliveds[1], Segment: true, advert: 100 * time.Millisecond},
 		{Name: keepaliveds[2], Segment: true, advert: 50 * time.Millisecond},
+		{Name: "keepalived-10ms", Segment: true, advert: 10 * time.Millisecond}, // the shortest interval of VRRP
 		{Name: "dns-round-robin", names: true},
 	}
 }

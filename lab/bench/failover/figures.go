@@ -142,9 +142,14 @@ func goals(c Contender, r Row) (goal, bool) {
 	gaps := map[Row]time.Duration{Row(Kill): 120, Row(Silence): 250, Row(Link): 120, Row(Freeze): 250}
 	if c.Segment {
 		gaps = map[Row]time.Duration{Row(Kill): 150, Row(Silence): 400, Row(Link): 400, Row(Freeze): 400, Row(Partition): 400}
-		if c.lease <= 100*time.Millisecond { // the shortest possible lease
-			gaps[Row(Silence)] = 250
-		}
+	}
+	switch {
+	case c.bfd == fastBFD:
+		gaps[Row(Silence)], gaps[Row(Freeze)] = 120, 120
+	case c.lease == fastLease:
+		gaps[Row(Silence)], gaps[Row(Freeze)], gaps[Row(Link)] = 60, 60, 60
+	case c.lease == 100*time.Millisecond:
+		gaps[Row(Silence)] = 250
 	}
 	gap, ok := gaps[r]
 	return goal{gap: gap * time.Millisecond}, ok

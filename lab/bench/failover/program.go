@@ -14,6 +14,7 @@ import (
 
 	"github.com/pharos-lb/pharos/lab/fault"
 	"github.com/pharos-lb/pharos/lab/netns"
+	"github.com/pharos-lb/pharos/lab/traffic"
 )
 
 // program is a program that a contender other than Pharos runs on a node.
@@ -23,6 +24,7 @@ type program struct {
 	// announces means that the node loses the VIP when the program ends. A planned stop ends
 	// only this program, and the others go on serving.
 	announces bool
+	realTime  bool     // It gets real-time priority, as the BFD thread of Pharos does.
 	files     []string // files that it creates, the last one when it is ready
 	port      uint16   // port on which it listens when it is ready; 0: none
 }
@@ -91,6 +93,9 @@ func (m *machines) spawn(ctx context.Context, node string, p program) error {
 		return err
 	}
 	runAhead(cmd.Process.Pid)
+	if p.realTime {
+		traffic.RunAhead(cmd.Process.Pid)
+	}
 	started := &process{pid: cmd.Process.Pid, done: make(chan struct{})}
 	go func() {
 		_ = cmd.Wait() // the reason for its end is in its log

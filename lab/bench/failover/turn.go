@@ -77,11 +77,7 @@ func inLab(ctx context.Context, name, topology, binary string, do func(*netns.La
 }
 
 func (o Options) drill(ctx context.Context, c Contender, f Fault, round int) (result drill.Result, err error) {
-	topology := "anycast"
-	if c.Segment {
-		topology = "l2"
-	}
-	err = inLab(ctx, o.Lab, topology, o.Binary, func(lab *netns.Lab) (err error) {
+	err = inLab(ctx, o.Lab, c.topology(), o.Binary, func(lab *netns.Lab) (err error) {
 		result, err = o.drillIn(ctx, lab, c, f, round)
 		return err
 	})
@@ -111,29 +107,39 @@ func (o Options) drillIn(ctx context.Context, lab *netns.Lab, c Contender, f Fau
 	return drill.Run(ctx, env, f.scenario(), options, slog.New(slog.DiscardHandler), func(string) {})
 }
 
-// deploy starts a contender in a running lab.
-func (o Options) deploy(ctx context.Context, lab *netns.Lab, c Contender) (drill.Environment, error) {
-	var theirs *machines
-	var err error
-	switch {
-	case c.Ours && c.Segment:
+// topology returns the name of the contender's lab.
+func (c Contender) topology() string {
+	if c.Segment {
+		return "l2"
+	}
+	return "anycast"
+}
+
+// start starts a contender in a running lab, and returns the lab as it is then. theirs is nil for Pharos.
+func (c Contender) start(ctx context.Context, lab *netns.Lab) (_ *netns.Lab, theirs *machines, err error) {
+	if err := c.configureRouters(ctx, lab); err != nil {
+		return nil, nil, err
+	}
+	if c.Ours {
 		if lab, err = c.configure(lab); err == nil {
 			err = deploy.Cluster(ctx, lab, nil)
 		}
-	case c.Ours:
-		err = deploy.Cluster(ctx, lab, nil)
-	default:
-		if theirs, err = c.prepare(lab); err != nil {
-			return nil, err
-		}
+	} else if theirs, err = c.prepare(lab); err == nil {
 		begin := theirs.announced
 		if c.Segment {
 			begin = theirs.shared
-		} else if err := withoutBFD(ctx, lab); err != nil {
-			return nil, err
 		}
 		err = begin(ctx)
 	}
+	if err == nil && c.bfd > 0 {
+		err = c.awaitBFD(ctx, lab)
+	}
+	return lab, theirs, err
+}
+
+// deploy starts a contender for a drill.
+func (o Options) deploy(ctx context.Context, lab *netns.Lab, c Contender) (drill.Environment, error) {
+	lab, theirs, err := c.start(ctx, lab)
 	if err != nil {
 		return nil, err
 	}
@@ -155,8 +161,10 @@ func (o Options) deploy(ctx context.Context, lab *netns.Lab, c Contender) (drill
 // configure changes the cluster configuration that the lab will apply.
 func (c Contender) configure(lab *netns.Lab) (*netns.Lab, error) {
 	document, err := os.ReadFile(lab.ClusterFile())
-	if err == nil {
+	if err == nil && c.Segment {
 		document, err = clusterConfig(document, c.lease, lab.NodesOf(topo.RoleNode)[0].Name)
+	} else if err == nil {
+		document, err = withBFD(document, c.bfd)
 	}
 	if err == nil {
 		err = os.WriteFile(lab.ClusterFile(), document, 0o644)
@@ -164,7 +172,7 @@ func (c Contender) configure(lab *netns.Lab) (*netns.Lab, error) {
 	if err != nil {
 		return nil, fmt.Errorf("set the lab's configuration: %w", err)
 	}
-	return netns.Open(lab.Name()) // the lab now has other VIPs
+	return netns.Open(lab.Name()) // the lab may have other VIPs now
 }
 
 // onMachine returns a function that runs scripts on a machine of a lab.
