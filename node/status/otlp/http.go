@@ -45,7 +45,8 @@ func (c *Config) sender() (sender, error) {
 	if u.Path = strings.TrimSuffix(u.Path, "/"); !strings.HasSuffix(u.Path, path) {
 		u.Path += path
 	}
-	return &overHTTP{url: u.String(), headers: c.Headers, transport: hostwatch.NewTransport(&http.Transport{
+	packer, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // The level is valid.
+	return &overHTTP{url: u.String(), headers: c.Headers, packer: packer, transport: hostwatch.NewTransport(&http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: tlsConfig, ForceAttemptHTTP2: true, IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: 1,
 	})}, nil
 }
@@ -55,6 +56,7 @@ type overHTTP struct {
 	url       string
 	headers   map[string]string
 	transport *hostwatch.Transport
+	packer    *gzip.Writer // It is reused, since it takes about a megabyte. So send must not be called concurrently.
 }
 
 // maxResponse bounds what is read of a collector's response.
@@ -66,9 +68,9 @@ func (h *overHTTP) send(ctx context.Context, m *collectorpb.ExportTraceServiceRe
 		return nil, fmt.Errorf("write the spans: %w", err)
 	}
 	var packed bytes.Buffer
-	z := gzip.NewWriter(&packed)
-	_, _ = z.Write(body) // memory takes it all
-	_ = z.Close()
+	h.packer.Reset(&packed)
+	_, _ = h.packer.Write(body) // memory takes it all
+	_ = h.packer.Close()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, h.url, &packed)
 	if err != nil {
 		return nil, fmt.Errorf("make the request: %w", err)

@@ -60,7 +60,7 @@ func spansOf(r *trace.Request, zero time.Duration) []*tracepb.Span {
 }
 
 func describe(s *tracepb.Span, r *trace.Request, method string) {
-	a := attributes{}.text("http.request.method", method).text("url.scheme", scheme(r.Secure)).text("url.path", r.Path).
+	a := make(attributes, 0, 20).text("http.request.method", method).text("url.scheme", scheme(r.Secure)).text("url.path", r.Path).
 		text("url.query", scrubbed(r.Query)).text("http.route", r.Route).
 		text("server.address", strings.Trim(r.Host, "[]")).number("server.port", portOf(r.Port, r.Secure)).
 		text("client.address", r.Client.String()).number("client.port", int64(r.ClientPort)).
@@ -111,7 +111,7 @@ func describeTry(s *tracepb.Span, t *trace.Try, method string, before int) {
 	if socket := endpoint.Socket(t.Address); socket != "" {
 		address, port, host = socket, 0, "localhost"
 	}
-	a := attributes{}.text("http.request.method", method).text("url.full", scheme(t.Secure)+"://"+host+path).
+	a := make(attributes, 0, 10).text("http.request.method", method).text("url.full", scheme(t.Secure)+"://"+host+path).
 		text("server.address", address).number("server.port", port).text("network.protocol.version", protocol).
 		number("http.response.status_code", int64(t.Status)).number("http.request.resend_count", int64(before+t.Again)).
 		text("pharos.pool", t.Pool).text("pharos.server", t.Server)
@@ -213,13 +213,22 @@ func callStatus(number string) (name string, failed bool) {
 // attributes are the attributes of a span or a resource.
 type attributes []*commonpb.KeyValue
 
+// attribute has the three nested values of an attribute in one allocation.
+type attribute[T any] struct {
+	pair  commonpb.KeyValue
+	value commonpb.AnyValue
+	typed T
+}
+
 // text adds a text, unless it is empty. Clients may send what is not UTF-8, which no message can have.
 func (a attributes) text(key, value string) attributes {
 	if value == "" {
 		return a
 	}
-	value = strings.ToValidUTF8(value, "\uFFFD")
-	return append(a, &commonpb.KeyValue{Key: key, Value: &commonpb.AnyValue{Value: &commonpb.AnyValue_StringValue{StringValue: value}}})
+	one := &attribute[commonpb.AnyValue_StringValue]{}
+	one.typed.StringValue = strings.ToValidUTF8(value, "\uFFFD")
+	one.pair.Key, one.pair.Value, one.value.Value = key, &one.value, &one.typed
+	return append(a, &one.pair)
 }
 
 // number adds a number, unless it is 0.
@@ -227,5 +236,8 @@ func (a attributes) number(key string, value int64) attributes {
 	if value == 0 {
 		return a
 	}
-	return append(a, &commonpb.KeyValue{Key: key, Value: &commonpb.AnyValue{Value: &commonpb.AnyValue_IntValue{IntValue: value}}})
+	one := &attribute[commonpb.AnyValue_IntValue]{}
+	one.typed.IntValue = value
+	one.pair.Key, one.pair.Value, one.value.Value = key, &one.value, &one.typed
+	return append(a, &one.pair)
 }
