@@ -15,7 +15,10 @@ import (
 // window stays closed for this time (tcp(7), TCP_USER_TIMEOUT).
 const (
 	probeAfter = 60 // seconds without anything from the peer
-	probeEvery = 15 // seconds
+	// The kernel rounds the timers of first probes to two or four seconds, and sends all probes of that time in one burst.
+	// A queue on the way takes about 1,000 of them, and the rest are repeated together. So the number of attempts within
+	// silentFor limits how many idle connections survive: 80 attempts allow about two million for each queue.
+	probeEvery = 3 // seconds; only while a probe is unanswered
 	silentFor  = 5 * time.Minute
 )
 
