@@ -135,6 +135,7 @@ func (r *run) prepareKernel() {
 	}
 	r.holder.SetKernel(err)
 
+	ports.SetExtraSources(r.config.ExtraSourceAddresses)
 	if r.reusesPorts, err = ports.EnableReuse(); err != nil {
 		r.logger.Warn("the kernel does not reuse source ports, so many short connections to one server will slow this node down",
 			"error", err, "remedy", "run sysctl -w net.ipv4.tcp_tw_reuse=1 on the host")

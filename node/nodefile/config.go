@@ -38,6 +38,10 @@ type Config struct {
 	// Addresses are the addresses by which routers reach this node. They are its BGP next hops, and the first IPv4 address is its
 	// router ID. Default: the host of address.
 	Addresses []netip.Addr `json:"addresses"`
+	// ExtraSourceAddresses are further addresses of this node for TCP connections to servers. One address allows about 27,000
+	// connections to each server. When its ports are used up, the node takes the next address of the server's IP family. Add them
+	// to an interface yourself; all servers must be able to answer them. Default: none.
+	ExtraSourceAddresses []netip.Addr `json:"extra_source_addresses" max:"256"`
 	// Peers are the control addresses of the members, which the node contacts before it knows the cluster's state. The port is 7443 if
 	// you leave it out. `pharos init --peers` and `pharos join` write them. Default: none.
 	Peers []string `json:"peers"`
@@ -182,6 +186,15 @@ func (c Config) Validate() error {
 // addError records an error of the field at path.
 type addError func(path, format string, args ...any)
 
+// checkOwn checks a list of this node's addresses.
+func checkOwn(field string, addresses []netip.Addr, add addError) {
+	for i, a := range addresses {
+		if !a.IsValid() || a.IsUnspecified() || a.IsMulticast() || a.Zone() != "" {
+			add(fmt.Sprintf("%s[%d]", field, i), "is %s, must be a unicast address of this node, without a zone", a)
+		}
+	}
+}
+
 func (c Config) check() diag.FieldErrors {
 	errs := schema.Check(c)
 	add := func(path, format string, args ...any) {
@@ -201,11 +214,8 @@ func (c Config) check() diag.FieldErrors {
 	if len(c.Addresses) == 0 && len(errs) == 0 {
 		add("addresses", "is empty, must have an address of this node, to be the BGP next hop")
 	}
-	for i, a := range c.Addresses {
-		if !a.IsValid() || a.IsUnspecified() || a.IsMulticast() || a.Zone() != "" {
-			add(fmt.Sprintf("addresses[%d]", i), "is %s, must be a unicast address of this node, without a zone", a)
-		}
-	}
+	checkOwn("addresses", c.Addresses, add)
+	checkOwn("extra_source_addresses", c.ExtraSourceAddresses, add)
 	for i, p := range c.Peers {
 		if _, err := ParseHostPort(p); err != nil {
 			add(fmt.Sprintf("peers[%d]", i), "is %v", err)

@@ -17,6 +17,7 @@ import (
 var portTests = map[string]func(*testing.T, Engine){
 	"are used up by closed connections": testPortsUsedUp,
 	"have a reserve":                    testPortReserve,
+	"come from extra addresses":         testExtraSources,
 	"are scarce":                        testScarcePorts,
 	"include that of a dead server":     testOwnPort,
 }
@@ -91,6 +92,35 @@ func testPortReserve(t *testing.T, e Engine) {
 	}
 	if (err == nil) != (unsupported == nil) {
 		t.Errorf("a health check got the error %v, and the socket option the error %v", err, unsupported)
+	}
+}
+
+func testExtraSources(t *testing.T, e Engine) {
+	if !Isolated(t, fewPorts) {
+		return
+	}
+	_, server := listen(t)
+	var extra []netip.Addr
+	for _, a := range []string{"::1", "127.0.0.2", "192.0.2.1", "127.0.0.3"} { // Two cannot be used.
+		extra = append(extra, netip.MustParseAddr(a))
+	}
+	ports.SetExtraSources(extra)
+	l := e.start(t)
+	from := map[string]int{}
+	for range 3*128 + 1 {
+		c, err := l.connect(server)
+		if errors.Is(err, ports.ErrUsedUp) {
+			break
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		l.do(func() {
+			fd, _ := c.Conn.(socket.Dialled).Descriptor()
+			from[socket.Local(fd).Addr().String()]++
+		})
+	}
+	if len(from) != 3 || min(from["127.0.0.1"], from["127.0.0.2"], from["127.0.0.3"]) < 120 {
+		t.Errorf("the connections came from %v, want nearly 128 from each of three addresses", from)
 	}
 }
 

@@ -27,7 +27,7 @@ func Range() (low, high uint16, err error) {
 }
 
 // ErrUsedUp means that other connections to the same server have all source ports. The server itself may be healthy.
-var ErrUsedUp = errors.New("this node has no free source port for the server: widen net.ipv4.ip_local_port_range, or add servers")
+var ErrUsedUp = errors.New("this node has no free source port for the server: widen net.ipv4.ip_local_port_range, set extra_source_addresses in the node file, or add servers")
 
 // Explain returns ErrUsedUp if that is why a TCP connection to a server failed with err. Otherwise it returns err.
 func Explain(err error, server netip.AddrPort) error {

@@ -36,7 +36,13 @@ type SourcePorts struct {
 	count, highest int // These describe the machine's range. They are 0 if it cannot be read.
 	untilRead      int // The range is read again after this number of uses.
 	scarce         bool
-	paused         map[netip.AddrPort]time.Duration // It has the end of each server's pause, by the loop's clock.
+	paused         map[route]time.Duration // It has the end of each pause, by the loop's clock.
+}
+
+// route has its own supply of source ports.
+type route struct {
+	source netip.Addr // zero: the kernel's choice
+	server netip.AddrPort
 }
 
 // Scarce reports whether ports may run short, so that the new socket fd must use p.Connect. Most nodes never have that
@@ -44,7 +50,7 @@ type SourcePorts struct {
 func (p *SourcePorts) Scarce(fd int) bool {
 	p.readRange()
 	// A new descriptor gets the lowest free number. So a high number proves that many are open, but a low one proves nothing.
-	p.scarce = p.scarce || p.count > 0 && fd > p.count/3
+	p.scarce = p.scarce || p.count > 0 && fd > p.count/3 || len(ports.ExtraSources()) > 0
 	return p.scarce
 }
 
@@ -74,29 +80,55 @@ func (p *SourcePorts) RefuseItself(fd int, server netip.AddrPort) error {
 	return os.NewSyscallError("connect", unix.ECONNREFUSED)
 }
 
-// Connect begins to connect a socket while ports are scarce. It fails at once during the server's pause.
+// Connect begins to connect a socket while ports are scarce. If the usual source address has no port left, it tries the extra
+// ones in their order. It fails at once while all are paused for this server.
 func (p *SourcePorts) Connect(fd int, server netip.AddrPort, now time.Duration) error {
-	if now < p.paused[server] {
+	err := p.connect(fd, route{server: server}, now)
+	for _, source := range ports.ExtraSources() {
+		if !errors.Is(err, ports.ErrUsedUp) {
+			break
+		}
+		if source.Unmap().Is4() == server.Addr().Unmap().Is4() {
+			err = p.connect(fd, route{source, server}, now)
+		}
+	}
+	return err
+}
+
+// connect leaves the socket unconnected and without a port if it returns ErrUsedUp, so it can be used for another route.
+func (p *SourcePorts) connect(fd int, r route, now time.Duration) error {
+	if now < p.paused[r] {
 		return ports.ErrUsedUp
+	}
+	if r.source.IsValid() {
+		// Without this option, bind would pick a port that no connection to any other server could share (ip(7)).
+		_ = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1)
+		if unix.Bind(fd, Sockaddr(netip.AddrPortFrom(r.source, 0))) != nil {
+			return p.note(ports.ErrUsedUp, r, now) // The machine lacks the address, which is not the server's failure.
+		}
 	}
 	// The kernel tries all even ports before the first odd one, which is slow as soon as half of the ports are taken. From
 	// Linux 6.8 on, a socket with its own range tries both alike. The upper 16 bits are the range's end (ip(7)). Linux
 	// before 6.3 refuses the option, and the socket works without it.
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_LOCAL_PORT_RANGE, (p.highest-p.count/portReserve)<<16)
-	return p.Note(Connect(fd, server), server, now)
+	return p.note(Connect(fd, r.server), r, now)
 }
 
-// Note records the result of a connect, and returns it.
+// Note records the result of a connect from the usual source address, and returns it.
 func (p *SourcePorts) Note(err error, server netip.AddrPort, now time.Duration) error {
+	return p.note(err, route{server: server}, now)
+}
+
+func (p *SourcePorts) note(err error, r route, now time.Duration) error {
 	if !errors.Is(err, ports.ErrUsedUp) {
 		return err
 	}
 	if p.paused == nil {
-		p.paused = map[netip.AddrPort]time.Duration{}
+		p.paused = map[route]time.Duration{}
 	}
-	maps.DeleteFunc(p.paused, func(_ netip.AddrPort, until time.Duration) bool { return until <= now })
+	maps.DeleteFunc(p.paused, func(_ route, until time.Duration) bool { return until <= now })
 	// The pauses grow with their number, so that the searches for all servers together take little of the loop's time.
-	p.paused[server] = now + portPause*time.Duration(len(p.paused)+1)
+	p.paused[r] = now + portPause*time.Duration(len(p.paused)+1)
 	p.scarce, p.untilRead = true, 0
 	return err
 }

@@ -3,6 +3,7 @@ name: n1
 address: 10.0.1.2:7443
 gossip: 10.0.1.2:7946
 addresses: [10.0.1.2, "2001:db8:1::2"]
+extra_source_addresses: [10.0.1.3, 10.0.1.4]
 peers: [10.0.2.2:7443, 10.0.3.2:7443]
 secret_file: /etc/pharos/secret
 config_file: /etc/pharos/cluster.yaml
