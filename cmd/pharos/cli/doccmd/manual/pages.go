@@ -38,7 +38,7 @@ func groups() []struct{ title, topics string } {
 		{"Getting started", "install concepts labs configuration recipes"},
 		{"Traffic", "http tcp-udp pools access certificates waf forwarding postgresql"},
 		{"Network", "routers arp"},
-		{"Operation", "operations monitoring logs dashboard upgrade upgrade-notes security drills campaign"},
+		{"Operation", "operations sizing monitoring logs dashboard upgrade upgrade-notes security drills campaign"},
 		{"Migration", "migration migration-import migration-haproxy migration-nginx migration-keepalived"},
 		{"Reference", "reference node-file metrics reasons api compatibility"},
 		{"Development", "architecture contributing"},
