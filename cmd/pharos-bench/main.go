@@ -37,7 +37,7 @@ func newRoot() *cobra.Command {
 	cli.Group(root)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return cli.Usage(cmd, "%v", err) })
 	root.PersistentFlags().StringVar(&pharos, "pharos", "", "the `FILE` of the binary under test (default: pharos next to this program)")
-	for _, cmd := range []*cobra.Command{newProxyCommand(&pharos), newFailoverCommand(&pharos), newIdleCommand(&pharos), newL4Command(&pharos)} {
+	for _, cmd := range []*cobra.Command{newProxyCommand(&pharos), newFailoverCommand(&pharos), newIdleCommand(&pharos), newL4Command(&pharos), newMillionCommand(&pharos)} {
 		cmd.PersistentPreRunE = func(cmd *cobra.Command, _ []string) (err error) {
 			if cmd.Flags().Changed("list") {
 				return nil

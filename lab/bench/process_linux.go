@@ -115,6 +115,9 @@ func Start(dir, name string, argv ...string) (*Process, error) {
 	return p, nil
 }
 
+// Pid returns the program's process ID.
+func (p *Process) Pid() int { return p.cmd.Process.Pid }
+
 // End ends the program and all processes that it has started, and waits for that.
 func (p *Process) End() {
 	_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGTERM)
