@@ -45,7 +45,7 @@ type exchange struct {
 // progress has the fields of an exchange that are cleared for each request.
 type progress struct {
 	state      state
-	isCopy     bool               // it mirrors another request, and is neither counted nor logged
+	isCopy     bool               // it is a mirror, a detached request or a subrequest, and is neither counted nor logged
 	mirror     *mirror            // the mirrored copy of this request; nil: none
 	frontend   *frontend.Frontend // the listener's frontend at the time when the request came
 	rule       *frontend.Rule     // nil: no route takes it, or none was looked for yet

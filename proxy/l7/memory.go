@@ -76,6 +76,7 @@ func (s *Server) Trim() {
 			l.Trim()
 			w := s.workers[l]
 			w.bodies, w.streams, w.spare, w.spareEffects = loop.Spares{}, nil, nil, nil
+			w.subrequests = nil
 		})
 	}
 }

@@ -35,6 +35,10 @@ func (pl *pipeline) apply(r *step.Result, rest []step.Step) bool {
 		pl.hold(r.Wait, rest)
 		return false
 	}
+	if r.Subrequest != nil {
+		pl.ask(r.Subrequest, rest)
+		return false
+	}
 	if r.Gather != nil {
 		x.upload.gather(r.Gather, rest)
 		return false
@@ -155,15 +159,20 @@ func (pl *pipeline) hold(wait func(context.Context) func(step.Request) step.Resu
 
 // suspend keeps the request in view, whose next steps are rest.
 func (pl *pipeline) suspend(rest []step.Step) *held {
+	h := &held{request: pl.x.w.view.req.Clone(), rest: rest, cancel: func() {}}
+	pl.park(h)
+	return h
+}
+
+// park makes the request in view wait until resume is called for h.
+func (pl *pipeline) park(h *held) {
 	x := pl.x
-	h := &held{request: x.w.view.req.Clone(), rest: rest, cancel: func() {}}
 	if pl.effects != nil {
 		pl.effects.target = bytes.Clone(pl.effects.target) // other requests overwrite the scratch that it is in
 	}
 	pl.held = h
 	x.become(waiting)
 	x.watchdog.arm(x.frontend.HTTP.Exchange)
-	return h
 }
 
 // await runs the slow work of a step on a goroutine, for a request that is suspended.

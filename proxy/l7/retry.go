@@ -74,7 +74,7 @@ func statusOf(why *step.Reason, h *frontend.HTTP) int {
 // after the pool's timeout for connecting.
 func (a *attempt) awaitDescriptor() {
 	x := a.x
-	if x.isCopy || x.w.loop.Now()-x.admission.queuedAt >= a.options.Connect {
+	if x.isCopy && !a.isSubrequest() || x.w.loop.Now()-x.admission.queuedAt >= a.options.Connect {
 		x.shed(503, reason.NoDescriptors, 1)
 		return
 	}
@@ -105,6 +105,7 @@ func (a *attempt) failed(u upstream, err error) {
 	if !x.active() {
 		return
 	}
+	a.noteFailure(err, u.open())
 	if why == reason.ServerMalformed || why == reason.TLSAlert {
 		a.logFailure("a server violated the HTTP protocol", err)
 	}
@@ -233,12 +234,16 @@ func (a *attempt) malformed(err error) {
 		a.refuseSwitch()
 		return
 	}
+	a.noteFailure(err, true)
 	a.logFailure("a server's response is malformed", err)
 	a.outcome = pool.Broken
 	a.x.fail(502, reason.ServerMalformed)
 }
 
 func (a *attempt) logFailure(what string, err error) {
+	if a.isSubrequest() {
+		return // see noteFailure
+	}
 	if muted, log := a.server.LogFailure(time.Now()); log {
 		a.x.w.log.Warn(what, "listener", a.x.l.Name, "server", a.server.Name, "address", endpoint.String(a.server.Address), "reason", failureOf(err, a.sent > 0).String(), "error", err, "not_logged", muted)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/accept"
+	"github.com/pharos-lb/pharos/proxy/l7/remote"
 	"github.com/pharos-lb/pharos/proxy/l7/reply"
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/loop"
@@ -38,6 +39,7 @@ type shared struct {
 	measured atomic.Int64  // bytes of memory for bodies that are held to learn their length
 	inFlight atomic.Int64  // requests and tunnels being served
 	surplus  surplusRoom
+	remotes  remote.Hosts // the servers of subrequests
 	// generation counts the drains that have begun. It shows which requests are older than a drain.
 	generation atomic.Uint32
 }
@@ -59,6 +61,7 @@ type worker struct {
 	bodies       loop.Spares // These buffers hold the beginnings of large uploads.
 	turns        *loop.Turns // It is nil on a loop without real sockets.
 	mirrors      map[*mirror]struct{}
+	subrequests  []*subrequest // to be used again
 	idle         idlePool
 	h2Conns      map[*pool.Server]*h2Conns
 	spare        []*serverStream // to be used again

@@ -122,11 +122,14 @@ type Result struct {
 	Refusal Refusal
 	// Content is like Answer, for a body that may be long. Steps that asked for a server's response also process it.
 	Content *Content
-	// Wait is for slow work, such as asking another server. It runs on a goroutine of its own, while the request
+	// Wait is for slow work, such as checking a password. It runs on a goroutine of its own, while the request
 	// waits. The function that it returns is then called on the event loop, and says how the request continues; nil:
 	// as it is. The context ends when the client has gone, or when the request has waited for as long as the
 	// listener's timeout allows. All other fields are ignored.
 	Wait func(context.Context) func(Request) Result
+
+	// Subrequest is like Wait, for a request to another server. It needs no goroutine. All other fields are ignored.
+	Subrequest Subrequest
 
 	// Gather is Wait for a step that needs the request's body before a server gets it. All other
 	// fields are ignored.

@@ -2,13 +2,13 @@ package step
 
 import (
 	"bytes"
-	"net/http"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/config/variable"
 	"github.com/pharos-lb/pharos/proxy/policy/dfa"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
+	"github.com/pharos-lb/pharos/proxy/wire/http1"
 )
 
 // Template is a text without groups in a condition of a route.
@@ -83,8 +83,8 @@ type evaluator struct {
 	value []byte        // a reused buffer for the value of one variable
 	nth   int           // the index of the value that counts if a name is repeated; if it is not 0, r is a route.Request
 
-	answer http.Header // It has the values of ${auth.NAME}.
-	dotted bool        // The new path, or a filtered part of it, has . or .. as a segment.
+	answer []http1.Field // It has the values of ${auth.NAME}.
+	dotted bool          // The new path, or a filtered part of it, has . or .. as a segment.
 }
 
 // Field returns a text without groups as the value of a header field. It leaves out the question mark before an empty
@@ -92,7 +92,7 @@ type evaluator struct {
 func (t Text) Field(r Request) string { return t.FieldWith(r, nil) }
 
 // FieldWith is like Field, for a text that can also have the header fields of an authentication server's answer.
-func (t Text) FieldWith(r Request, answer http.Header) string {
+func (t Text) FieldWith(r Request, answer []http1.Field) string {
 	f := evaluator{r: r, answer: answer}
 	value := string(f.appendTrimmed(nil, t))
 	if len(t) > 0 && t[len(t)-1].variable == variable.Query && len(r.Query()) == 0 {

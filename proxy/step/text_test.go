@@ -6,7 +6,6 @@ import (
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"encoding/pem"
-	"net/http"
 	"net/netip"
 	"net/url"
 	"strings"
@@ -86,7 +85,7 @@ func TestTheProxyKnowsEachVariable(t *testing.T) {
 			continue
 		}
 		f := setting("").groups.evaluator(r)
-		f.answer = http.Header{"A": {"1"}}
+		f.answer = []http1.Field{Field("A", "1")}
 		made := f.made([]headerText{{name: "X", value: ParseText("${" + strings.Replace(string(v.Name), "NAME", "a", 1) + "}")}})
 		if made.Complete(&Later{Final: true, Fields: []http1.Field{Field("A", "1")}}); len(made.Set) == 0 {
 			t.Errorf("%s has no value", v.Name)

@@ -2,7 +2,6 @@ package step
 
 import (
 	"encoding/hex"
-	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/config/variable"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
@@ -85,7 +84,12 @@ func (f *evaluator) appendUnfiltered(dst []byte, p *Piece) []byte {
 		value, _ := route.Parameter(f.r.Query(), p.text)
 		return append(dst, value...)
 	case variable.Auth:
-		return append(dst, strings.Join(f.answer.Values(p.text), ", ")...)
+		separator := ""
+		for _, field := range f.answer {
+			if http1.EqualNames(field.Name, p.text) {
+				dst, separator = append(append(dst, separator...), field.Value...), ", "
+			}
+		}
 	case variable.HostGroup:
 		return append(dst, f.hostGroup(int(p.text[0]-'0'))...)
 	case variable.Group:

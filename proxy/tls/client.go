@@ -45,6 +45,9 @@ func (s *Store) Client(c ClientConfig) (*Client, error) {
 	return v, nil
 }
 
+// SystemClient returns a Client that trusts the system's CAs, and has no certificate.
+func SystemClient() *Client { return &Client{store: NewStore(nil)} }
+
 // Config returns a new configuration for connections to one server. Call it once
 // for each server, because the configuration stores the server's session, so that
 // the next connection can resume it. Servers must not share a configuration, since

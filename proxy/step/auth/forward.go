@@ -2,18 +2,14 @@ package auth
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/pharos-lb/pharos/cluster/config"
-	"github.com/pharos-lb/pharos/proxy/hostwatch"
 	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/wire/http1"
 )
@@ -23,9 +19,10 @@ import (
 type Forward struct {
 	config.ForwardAuth // In this copy, Headers includes the user's header.
 	login
-	requestHeaders, serverHeaders []textHeader
-	signIn                        step.Text
-	transport                     *hostwatch.Transport
+	question
+	copied        []http1.Field // the names of the Headers that ServerHeaders does not replace
+	serverHeaders []textHeader
+	signIn        step.Text
 }
 
 // textHeader is a header whose value can have variables. An empty value removes it.
@@ -39,13 +36,17 @@ func NewForward(c config.ForwardAuth, userHeader string) *Forward {
 	if !hasHeader(c.Headers, userHeader) {
 		c.Headers = append(slices.Clip(c.Headers), userHeader)
 	}
-	return &Forward{
-		ForwardAuth: c, userHeader: userHeader,
-		requestHeaders: parseHeaders(c.RequestHeaders), serverHeaders: parseHeaders(c.ServerHeaders), signIn: step.ParseText(c.SignIn),
-		transport: hostwatch.NewTransport(&http.Transport{
-			MaxIdleConnsPerHost: 64, IdleConnTimeout: 10 * time.Second, DisableCompression: true, ForceAttemptHTTP2: true,
-		}),
+	f := &Forward{
+		ForwardAuth: c, userHeader: userHeader, question: newQuestion(c),
+		serverHeaders: parseHeaders(c.ServerHeaders), signIn: step.ParseText(c.SignIn),
 	}
+	replaced := slices.Collect(maps.Keys(c.ServerHeaders))
+	for _, name := range c.Headers {
+		if !hasHeader(replaced, name) {
+			f.copied = append(f.copied, step.Field(name, ""))
+		}
+	}
+	return f
 }
 
 func parseHeaders(values map[string]string) (all []textHeader) {
@@ -55,56 +56,12 @@ func parseHeaders(values map[string]string) (all []textHeader) {
 	return all
 }
 
-// maxPage limits the body of a refusal, which is held in memory. Login pages often embed their styles and images.
-const maxPage = 1 << 20
-
 var errLongPage = errors.New("the authentication server's page is longer than 1 MiB: shorten it, or redirect to it with sign_in")
-
-// decision is a response of the authentication server.
-type decision struct {
-	status int
-	header http.Header
-	body   []byte
-	cut    error // why body is incomplete; nil: it is complete
-}
 
 var unanswered = &step.Reason{Word: "auth-unanswered", Kind: "proxy_internal_error"}
 
 // Request implements [step.Step].
-func (f *Forward) Request(r step.Request) step.Result {
-	fields := f.fields(r)
-	return step.Result{Wait: func(ctx context.Context) func(step.Request) step.Result {
-		got, err := f.ask(ctx, fields)
-		if err != nil {
-			return func(step.Request) step.Result { return noAnswer(err) }
-		}
-		return func(r step.Request) step.Result { return f.answered(r, got) }
-	}}
-}
-
-// ask returns the answer of the authentication server.
-func (f *Forward) ask(ctx context.Context, fields http.Header) (*decision, error) {
-	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, f.URL, http.NoBody)
-	if err != nil {
-		return nil, err
-	}
-	req.Header = fields
-	// RoundTrip does not follow redirects. They are meant for the client, and lead it to the login page.
-	res, err := f.transport.RoundTrip(req)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = res.Body.Close() }()
-	got := &decision{status: res.StatusCode, header: res.Header}
-	if got.body, err = io.ReadAll(io.LimitReader(res.Body, maxPage+1)); err != nil {
-		got.cut = fmt.Errorf("read the authentication server's page: %w", err)
-	} else if len(got.body) > maxPage {
-		got.cut = errLongPage
-	}
-	return got, nil
-}
+func (f *Forward) Request(step.Request) step.Result { return step.Result{Subrequest: f} }
 
 // noAnswer refuses a request for which another server gave no usable answer. Only the access log gets the cause.
 func noAnswer(cause error) step.Result {
@@ -119,116 +76,67 @@ func logError(cause string) *step.EditBuffer {
 	return &step.EditBuffer{Edits: step.Edits{Set: []http1.Field{step.Field("auth_error", cause)}}}
 }
 
-// fields returns the header for the authentication server. It has the client's fields, and fields that describe the request.
-func (f *Forward) fields(r step.Request) http.Header {
-	h := http.Header{}
-	for _, field := range r.Fields() {
-		switch field.Kind {
-		case http1.Other, http1.Cookie:
-			h.Add(string(field.Name), string(field.Value))
-		}
+// Answered implements [step.Subrequest]. It admits the request only for a 2xx status. Redirects are not followed: they are
+// meant for the client, and lead it to the login page.
+func (f *Forward) Answered(r step.Request, got *step.Reply) step.Result {
+	switch {
+	case got.Succeeded():
+		return f.admit(r, got.Fields)
+	case got.Status == 0:
+		return noAnswer(got.Err)
 	}
-	// Only the listener knows whether fields with underscores are passed on. The client must not use that spelling for
-	// a field that proxies write.
-	for _, field := range r.Onward().Fields {
-		if field.Kind == http1.Underscore && http1.KindOf(bytes.Map(hyphenated, field.Name)) == http1.Other {
-			h.Add(string(field.Name), string(field.Value))
-		}
-	}
-	h.Del("Accept-Encoding") // the answer's body is passed to the client without decoding
-	h.Del("If-None-Match")   // conditions refer to the client's resource, not to the authentication server's answer
-	h.Del("If-Modified-Since")
-	h.Del("Range")
-	for _, name := range f.Headers {
-		remove(h, name) // The client must not supply the fields that identify it.
-	}
-	maps.DeleteFunc(h, func(name string, _ []string) bool { return describesRequest(name) })
-	proto, host := r.Origin().Scheme(), string(r.Origin().AppendAuthority(nil))
-	for name, value := range map[string]string{
-		"X-Forwarded-Method": string(r.Method()), "X-Forwarded-Proto": proto, "X-Forwarded-Host": host,
-		"X-Forwarded-Uri": string(r.Target()), "X-Forwarded-For": r.Client().String(),
-		// These are the names that examples for nginx use.
-		"X-Original-Method": string(r.Method()), "X-Original-Uri": string(r.Target()), "X-Original-Url": proto + "://" + host + string(r.Target()),
-	} {
-		remove(h, name)
-		h.Set(name, value)
-	}
-	for name := range f.RequestHeaders {
-		remove(h, name)
-	}
-	for _, own := range f.requestHeaders {
-		if value := own.value.Field(r); value != "" {
-			h.Set(own.name, value)
-		} else {
-			h[http.CanonicalHeaderKey(own.name)] = nil // Unlike Del, this also keeps Go from adding its own User-Agent.
-		}
-	}
-	return h
-}
-
-// describesRequest reports whether authentication servers expect a field from the proxy, as a fact about the request.
-func describesRequest(name string) bool {
-	name = strings.ToLower(strings.Map(hyphenated, name))
-	return strings.HasPrefix(name, "x-original-") || name == "x-rewrite-url" || name == "x-scheme"
-}
-
-func hyphenated(c rune) rune {
-	if http1.IsPunctuation(c) {
-		return '-'
-	}
-	return c
-}
-
-// remove removes a field in each spelling that a server may take for it.
-func remove(h http.Header, name string) {
-	maps.DeleteFunc(h, func(other string, _ []string) bool { return http1.SameVariable(name, other) })
-}
-
-// answered admits or refuses the request, depending on the authentication server's answer.
-func (f *Forward) answered(r step.Request, got *decision) step.Result {
-	if got.status >= 200 && got.status < 300 {
-		return f.admit(r, got.header)
-	}
-	if page := f.signIn.FieldWith(r, got.header); got.status == http.StatusUnauthorized && page != "" {
+	if page := f.signIn.FieldWith(r, got.Fields); got.Status == http.StatusUnauthorized && page != "" {
 		a := r.Answer(http.StatusFound)
 		a.Add("Location", page)
-		for _, field := range copied(got.header, f.ClientHeaders) {
+		for _, field := range copied(got.Fields, f.ClientHeaders) {
 			if !http1.EqualFold(field.Name, "location") {
 				a.Add(string(field.Name), string(field.Value))
 			}
 		}
 		return step.Result{Answer: a}
 	}
-	if got.cut != nil {
-		result := noAnswer(got.cut)
-		result.ResponseEdits = f.forClient(got.header)
+	if got.Err != nil {
+		cause := errLongPage
+		if !errors.Is(got.Err, step.ErrLongReply) {
+			cause = fmt.Errorf("read the authentication server's page: %w", got.Err)
+		}
+		result := noAnswer(cause)
+		result.ResponseEdits = f.forClient(got.Fields)
 		return result
 	}
-	a := r.Answer(got.status)
-	for name, values := range got.header {
-		if ofConnection[strings.ToLower(name)] {
-			continue
-		}
-		for _, value := range values {
-			a.Add(name, value)
+	a := r.Answer(got.Status)
+	for _, field := range got.Fields {
+		if !isAmong(field.Name, ofConnection) {
+			a.Add(string(field.Name), string(field.Value))
+			http1.Capitalize(a.Fields[len(a.Fields)-1].Name)
 		}
 	}
-	a.Body = got.body
+	a.Body = got.Body
 	return step.Result{Answer: a}
 }
 
 // admit lets a request pass with the fields that come from the other server's answer.
-func (f *Forward) admit(r step.Request, answer http.Header) step.Result {
-	edits := &step.Edits{Remove: slices.Clip(f.Headers), Add: copied(answer, f.Headers), AnySpelling: true}
-	for _, h := range f.serverHeaders {
-		edits.Remove = append(edits.Remove, h.name)
-		edits.Add = slices.DeleteFunc(edits.Add, func(other http1.Field) bool { return http1.EqualNames(other.Name, h.name) })
-		// HTTP/2 forbids white space around a value (RFC 9113 section 8.2.1).
-		if value := strings.Trim(h.value.FieldWith(r, answer), " \t"); value != "" {
-			edits.Add = append(edits.Add, step.Field(h.name, value))
+func (f *Forward) admit(r step.Request, answer []http1.Field) step.Result {
+	edits := r.Edits()
+	edits.Remove, edits.AnySpelling = append(edits.Remove, f.Headers...), true
+	for _, own := range f.copied {
+		for i := range answer {
+			if http1.EqualNames(answer[i].Name, own.Name) {
+				edits.Put(own.Name, answer[i].Value)
+			}
 		}
 	}
-	result := step.Result{RequestEdits: edits, ResponseEdits: f.forClient(answer)}
+	for _, h := range f.serverHeaders {
+		edits.Remove = append(edits.Remove, h.name)
+		// HTTP/2 forbids white space around a value (RFC 9113 section 8.2.1).
+		if value := strings.Trim(h.value.FieldWith(r, answer), " \t"); value != "" {
+			edits.Put([]byte(h.name), []byte(value))
+		}
+	}
+	result := step.Result{RequestEdits: &edits.Edits, ResponseEdits: f.forClient(answer)}
+	if i := slices.IndexFunc(edits.Set, func(field http1.Field) bool { return http1.EqualNames(field.Name, f.userHeader) }); i >= 0 {
+		result.User = string(edits.Set[i].Value)
+	}
 	// The permission is for one host, so the server must not learn of another. Otherwise a forged X-Forwarded-Host would
 	// open any host of the pool.
 	if o := r.Origin(); o.Reported && len(o.Host) > 0 {
@@ -237,19 +145,16 @@ func (f *Forward) admit(r step.Request, answer http.Header) step.Result {
 			result.Host = host
 		}
 		if name := "X-Forwarded-Host"; !edits.Drops([]byte(name)) {
-			edits.Set = []http1.Field{step.Field(name, host)}
+			edits.Set = append(edits.Set, step.Field(name, host))
 		}
-	}
-	if i := slices.IndexFunc(edits.Add, func(field http1.Field) bool { return http1.EqualNames(field.Name, f.userHeader) }); i >= 0 {
-		result.User = string(edits.Add[i].Value)
 	}
 	return result
 }
 
 // forClient returns the edits that give the client its fields of an answer, or nil. A renewed session may have used up
 // the old token, so a client that misses the new cookie is logged out.
-func (f *Forward) forClient(header http.Header) *step.Edits {
-	fields := copied(header, f.ClientHeaders)
+func (f *Forward) forClient(answer []http1.Field) *step.Edits {
+	fields := copied(answer, f.ClientHeaders)
 	if fields == nil {
 		return nil
 	}
@@ -260,17 +165,19 @@ func (f *Forward) forClient(header http.Header) *step.Edits {
 }
 
 // copied returns all fields of an answer that have one of the names.
-func copied(answer http.Header, names []string) (fields []http1.Field) {
+func copied(answer []http1.Field, names []string) (fields []http1.Field) {
 	for _, name := range names {
-		for _, value := range answer.Values(name) {
-			fields = append(fields, step.Field(name, value))
+		for _, field := range answer {
+			if http1.EqualNames(field.Name, name) {
+				fields = append(fields, http1.Field{Name: []byte(name), Value: bytes.Clone(field.Value)})
+			}
 		}
 	}
 	return fields
 }
 
 // ofConnection lists the fields that the proxy writes itself.
-var ofConnection = map[string]bool{
-	"connection": true, "keep-alive": true, "proxy-connection": true, "transfer-encoding": true, "upgrade": true, "trailer": true, "te": true,
-	"content-length": true, "date": true, "strict-transport-security": true,
+var ofConnection = []string{
+	"connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade", "trailer", "te",
+	"content-length", "date", "strict-transport-security",
 }

@@ -1,19 +1,13 @@
 package auth
 
 import (
-	"context"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
-
-	"github.com/pharos-lb/pharos/cluster/config"
-	"github.com/pharos-lb/pharos/proxy/proxytest"
 )
 
 // namedServer starts a server that answers with an empty key set. It returns its URL, with a host name, and counts its connections.
@@ -27,20 +21,6 @@ func namedServer(t *testing.T, connections *atomic.Int32) string {
 	s.Start()
 	t.Cleanup(s.Close)
 	return strings.Replace(s.URL, "127.0.0.1", "localhost", 1)
-}
-
-func TestTheAuthenticationServersNameIsFollowed(t *testing.T) {
-	var connections atomic.Int32
-	f := NewForward(config.ForwardAuth{URL: namedServer(t, &connections), Timeout: time.Minute}, "X-User")
-	f.transport.Watch.Every, f.transport.Watch.Lookup = time.Nanosecond, func(context.Context, string, string) ([]netip.Addr, error) {
-		return []netip.Addr{netip.MustParseAddr("127.0.0.2")}, nil
-	}
-	proxytest.Eventually(t, "the name is dialed again", func() bool {
-		if _, err := f.ask(t.Context(), http.Header{}); err != nil {
-			t.Fatal(err)
-		}
-		return connections.Load() > 1
-	})
 }
 
 func TestEachFetchOfKeysDialsTheIssuersName(t *testing.T) {

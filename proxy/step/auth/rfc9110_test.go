@@ -15,6 +15,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/proxy/step"
+	"github.com/pharos-lb/pharos/proxy/wire/http1"
 )
 
 // What RFC 9110 section 11, which took the place of RFC 7235, asks of a server that lets only known users
@@ -83,8 +84,8 @@ func (answering) Answer(status int) *step.Answer {
 // RFC 9110 section 11.6.1, RFC 7235 section 4.1: the client gets the challenges of the server that refuses it, also several.
 func TestForwardedChallengesReachTheClient(t *testing.T) {
 	want := []string{`Newauth realm="apps", type=1, title="Login to \"apps\""`, `Basic realm="simple"`}
-	from := decision{status: http.StatusUnauthorized, header: http.Header{"Www-Authenticate": want}}
-	a := NewForward(config.ForwardAuth{}, "X-User").answered(answering{}, &from).Answer
+	from := step.Reply{Status: http.StatusUnauthorized, Fields: []http1.Field{step.Field("WWW-Authenticate", want[0]), step.Field("WWW-Authenticate", want[1])}}
+	a := NewForward(config.ForwardAuth{}, "X-User").Answered(answering{}, &from).Answer
 	var got []string
 	for _, f := range a.Fields {
 		if strings.EqualFold(string(f.Name), "WWW-Authenticate") {

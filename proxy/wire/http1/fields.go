@@ -386,6 +386,33 @@ func CloneFields(dst, fields []Field) []Field {
 	return dst
 }
 
+// CopyFields is like [CloneFields], but overwrites dst, and stores all bytes in text, which it overwrites too. It returns both.
+func CopyFields(dst, fields []Field, text []byte) (copied []Field, used []byte) {
+	dst, text = append(dst[:0], fields...), slices.Grow(text[:0], textSize(fields))
+	for i := range dst {
+		f := &dst[i]
+		f.Name, text = store(text, f.Name)
+		f.Value, text = store(text, f.Value)
+	}
+	return dst, text
+}
+
+func textSize(fields []Field) (n int) {
+	for i := range fields {
+		n += len(fields[i].Name) + len(fields[i].Value)
+	}
+	return n
+}
+
+// store appends b to text, and returns the copy, which is nil if b is.
+func store(text, b []byte) (copied, longer []byte) {
+	if b == nil {
+		return nil, text
+	}
+	longer = append(text, b...)
+	return longer[len(text):len(longer):len(longer)], longer
+}
+
 // Without takes the fields of a name out of a list.
 func Without(fields []Field, name []byte) []Field {
 	return slices.DeleteFunc(fields, func(f Field) bool { return EqualNames(f.Name, name) })

@@ -283,14 +283,25 @@ func (r *Request) Make(method, target, host []byte, fields []Field, length int64
 }
 
 // Clone returns a copy that shares no memory with r.
-func (r *Request) Clone() Request {
-	c := *r
-	c.Fields = make([]Field, len(r.Fields))
-	for i, f := range r.Fields {
-		c.Fields[i] = Field{Name: bytes.Clone(f.Name), Value: bytes.Clone(f.Value), Kind: f.Kind}
-	}
-	c.Method, c.Target, c.Host, c.Upgrade, c.host = bytes.Clone(r.Method), bytes.Clone(r.Target), bytes.Clone(r.Host), bytes.Clone(r.Upgrade), bytes.Clone(r.host)
+func (r *Request) Clone() (c Request) {
+	r.CopyTo(&c, nil)
 	return c
+}
+
+// CopyTo makes c a copy of r. It reuses the list of c's fields, and stores all bytes in text, which it overwrites and returns.
+func (r *Request) CopyTo(c *Request, text []byte) []byte {
+	fields := c.Fields
+	*c = *r
+	parts := [...]*[]byte{&c.Method, &c.Target, &c.Host, &c.Upgrade, &c.host}
+	size := textSize(r.Fields)
+	for _, p := range parts {
+		size += len(*p)
+	}
+	c.Fields, text = CopyFields(fields, r.Fields, slices.Grow(text[:0], size))
+	for _, p := range parts {
+		*p, text = store(text, *p)
+	}
+	return text
 }
 
 // Idempotent reports whether two requests with this method have the same effect as one (RFC 9110 section 9.2.2).
