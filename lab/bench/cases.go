@@ -136,6 +136,7 @@ func cases() []benchCase {
 	return slices.Concat(
 		all,
 		contentCases(),
+		forwardAuthCases(),
 		sizedCases(),
 	)
 }
