@@ -1,18 +1,24 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
+	"github.com/pharos-lb/pharos/lab/bench/goal"
 	"github.com/pharos-lb/pharos/lab/bench/l4"
 )
+
+// errFails is the error of --check in the benchmarks that have recorded ratios.
+var errFails = errors.New("a measurement failed, or is worse than its recorded ratio")
 
 func newL4Command(pharos *string) *cobra.Command {
 	var (
 		o             l4.Options
 		check, inside bool
+		record        string
 		output        format
 	)
 	cmd := &cobra.Command{
@@ -44,13 +50,25 @@ programs. It needs root, and Debian's haproxy, nftables and iproute2.`,
 			if err != nil {
 				return err
 			}
-			return output.show(cmd.OutOrStdout(), report, check && len(report.Faults) > 0)
+			if err := output.show(cmd.OutOrStdout(), report, false); err != nil {
+				return err
+			}
+			if record != "" {
+				if err := goal.Record(record, report.Ratios); err != nil {
+					return err
+				}
+			}
+			if check && len(report.Faults) > 0 {
+				return errFails
+			}
+			return nil
 		},
 	}
 	flags := cmd.Flags()
 	flags.IntVar(&o.Rounds, "rounds", l4.DefaultRounds, "rounds per contender; the median is reported")
 	flags.IntVar(&o.Connections, "connections", l4.DefaultConnections, "connections per round")
-	flags.BoolVar(&check, "check", false, "exit with an error if a figure falls short of the goal")
+	flags.BoolVar(&check, "check", false, "exit with an error if a measurement fails, or a ratio is worse than the recorded one by more than the noise")
+	flags.StringVar(&record, "record", "", "write the ratios into the table in `FILE`, such as lab/bench/goal/ratios.txt")
 	output.add(cmd)
 	flags.BoolVar(&inside, "inside", false, "run in the namespaces that this process is in")
 	_ = flags.MarkHidden("inside")

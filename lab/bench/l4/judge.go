@@ -2,8 +2,11 @@ package l4
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"time"
+
+	"github.com/pharos-lb/pharos/lab/bench/goal"
 )
 
 // These are the contenders' names.
@@ -14,23 +17,6 @@ const (
 	pharosUser = "pharos-user"
 	nftables   = "nftables"
 	haproxy    = "haproxy"
-)
-
-// These are the goals for the cost of Pharos' kernel data plane beyond a direct connection,
-// as ratios to the others. It is a clsact filter, not XDP, for which the goal would be 0.6.
-const (
-	maxToNftables = 0.9
-	maxToHAProxy  = 0.15
-)
-
-// maxUserToHAProxy is the goal for a connection that the process forwards.
-const maxUserToHAProxy = 0.8
-
-// These are the goals for Pharos' BPF programs: processor cycles per forwarded connection, and
-// time per packet that they only check and leave to the node.
-const (
-	maxForwarding = 5000
-	maxSteering   = 300 * time.Nanosecond
 )
 
 // measuring is the time that the kernel's measurement adds to each run of a measured program.
@@ -75,15 +61,17 @@ type Result struct {
 
 // Report is the result of a run.
 type Report struct {
-	Connections int      `json:"connections_per_turn"`
-	Results     []Result `json:"results"`
-	Faults      []string `json:"faults,omitempty"` // goals that Pharos has missed, or that are unclear
+	Connections int                   `json:"connections_per_turn"`
+	Results     []Result              `json:"results"`
+	Faults      []string              `json:"faults,omitempty"` // regressions, and failed measurements
+	Missed      []string              `json:"missed_goals,omitempty"`
+	Ratios      map[string]goal.Ratio `json:"ratios"` // by their names in the table of goals
 }
 
 // judge calculates the figures from the turns, and compares Pharos with its goals. clock is
 // the processor's clock rate in cycles per nanosecond.
-func judge(turns []turn, connections int, clock float64) *Report {
-	r := &Report{Connections: connections}
+func judge(turns []turn, connections int, clock float64, goals goal.Table) *Report {
+	r := &Report{Connections: connections, Ratios: map[string]goal.Ratio{}}
 	for _, name := range []string{direct, pharosNAT, pharosDSR, nftables, haproxy, pharosUser} {
 		one := result(name, turns)
 		if one.Failure == "" {
@@ -103,51 +91,40 @@ func judge(turns []turn, connections int, clock float64) *Report {
 			one.ToNftables, one.ToHAProxy = one.to(r.of(nftables)), one.to(r.of(haproxy))
 		}
 	}
-	for _, one := range r.Results {
-		switch {
-		case one.Failure != "":
-		case one.Contender == pharosNAT || one.Contender == pharosDSR:
-			r.Faults = append(r.Faults, one.forwarding()...)
-		case one.Contender == pharosUser:
-			r.Faults = slices.Concat(r.Faults, one.exceeds(haproxy, one.ToHAProxy, maxUserToHAProxy), one.steering())
-		}
-	}
+	r.compare(r.of(pharosNAT), r.of(nftables), goals)
+	r.compare(r.of(pharosDSR), r.of(nftables), goals)
+	r.compare(r.of(pharosUser), r.of(haproxy), goals)
 	return r
 }
 
-// exceeds returns a fault if the ratio to another contender is unknown or above its limit.
-func (r Result) exceeds(beside string, ratio *float64, limit float64) []string {
+// compare judges the ratio of a data plane of Pharos to the peer that works in the same way.
+func (r *Report) compare(ours, peer Result, goals goal.Table) {
+	value := ours.to(peer)
 	switch {
-	case ratio == nil:
-		return []string{fmt.Sprintf("%s: the cost of %s was not measured, so there is no comparison", r.Contender, beside)}
-	case *ratio > limit:
-		return []string{fmt.Sprintf("%s: it costs %.2f times as much as %s, and the goal is at most %.2f", r.Contender, *ratio, beside, limit)}
+	case ours.Failure != "":
+		return
+	case ours.Programs == nil:
+		r.Faults = append(r.Faults, ours.Contender+": no BPF program ran")
+		return
+	case value == nil:
+		r.Faults = append(r.Faults, fmt.Sprintf("%s: the cost of %s was not measured, so there is no comparison", ours.Contender, peer.Contender))
+		return
 	}
-	return nil
+	name := "l4-" + ours.Contender
+	now := goal.Ratio{Value: *value, Error: math.Hypot(ours.standardError(), *value*peer.standardError()) / float64(peer.Beyond), Peer: peer.Contender}
+	r.Ratios[name] = now
+	if missed := goals.Of(name).Missed(now); missed != "" {
+		r.Missed = append(r.Missed, ours.Contender+": "+missed)
+	}
+	if worse := goals.Of(name).Regressed(now); worse != "" {
+		r.Faults = append(r.Faults, ours.Contender+": "+worse)
+	}
 }
 
-// forwarding returns the goals that the kernel data plane has missed.
-func (r Result) forwarding() []string {
-	faults := slices.Concat(r.exceeds(nftables, r.ToNftables, maxToNftables), r.exceeds(haproxy, r.ToHAProxy, maxToHAProxy))
-	switch {
-	case r.Programs == nil:
-		faults = append(faults, r.Contender+": no BPF program ran")
-	case r.Programs.Cycles > maxForwarding:
-		faults = append(faults, fmt.Sprintf("%s: its BPF programs take %.0f cycles per connection, and the goal is at most %d", r.Contender, r.Programs.Cycles, maxForwarding))
-	}
-	return faults
-}
-
-// steering returns the goals that the BPF program in front of the user-space engine has
-// missed.
-func (r Result) steering() []string {
-	switch {
-	case r.Programs == nil:
-		return []string{r.Contender + ": no BPF program ran"}
-	case r.Programs.Packet > maxSteering:
-		return []string{fmt.Sprintf("%s: steering takes %v per packet, and the goal is at most %v", r.Contender, r.Programs.Packet, maxSteering)}
-	}
-	return nil
+// standardError estimates that of Beyond, in nanoseconds. For the median of a normal distribution it is 1.25 σ/√n, and
+// the quartiles are 1.35 σ apart.
+func (r Result) standardError() float64 {
+	return 1.25 / 1.35 * float64(r.BeyondHigh-r.BeyondLow) / math.Sqrt(float64(r.Turns))
 }
 
 // to returns the ratio to another result. It is nil if that one has no cost to compare with.

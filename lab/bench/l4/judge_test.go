@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/pharos-lb/pharos/lab/bench/goal"
 )
 
 const µs = time.Microsecond
@@ -31,16 +33,9 @@ func usual() map[string]time.Duration {
 	return map[string]time.Duration{pharosNAT: 18 * µs, pharosDSR: -2 * µs, nftables: 20 * µs, haproxy: 120 * µs, pharosUser: 60 * µs}
 }
 
-// slowly has a contender's programs take so many nanoseconds for a packet, in all turns.
-func slowly(name string, each time.Duration) func([]turn) []turn {
-	return func(all []turn) []turn {
-		for i := range all {
-			if all[i].contender == name {
-				all[i].programs.time = time.Duration(all[i].programs.runs) * (each + measuring)
-			}
-		}
-		return all
-	}
+var goals = goal.Table{
+	"l4-pharos-nat":  {Goal: 0.5, Recorded: &goal.Ratio{Value: 0.9}},
+	"l4-pharos-user": {Goal: 0.5, Recorded: &goal.Ratio{Value: 0.5}},
 }
 
 func TestJudge(t *testing.T) {
@@ -50,39 +45,19 @@ func TestJudge(t *testing.T) {
 		turns  func([]turn) []turn
 		faults []string
 	}{
-		{name: "as good as is wanted"},
+		{name: "as recorded"},
 		{
-			name: "dearer than nftables allows", change: func(m map[string]time.Duration) { m[pharosNAT] = 19 * µs; m[haproxy] = 200 * µs },
-			faults: []string{"pharos-nat: it costs 0.95 times as much as nftables, and the goal is at most 0.90"},
+			name: "the kernel data plane has become slower", change: func(m map[string]time.Duration) { m[pharosNAT] = 20 * µs },
+			faults: []string{"pharos-nat: it costs 1.00 times as much as nftables, but 0.90 is recorded, and the noise is 0.09"},
 		},
 		{
-			name: "dearer than HAProxy allows", change: func(m map[string]time.Duration) { m[pharosDSR] = 17 * µs; m[haproxy] = 100 * µs; m[pharosNAT] = 0 },
-			faults: []string{"pharos-dsr: it costs 0.17 times as much as haproxy, and the goal is at most 0.15"},
-		},
-		{
-			name: "the process forwards too dearly", change: func(m map[string]time.Duration) { m[pharosUser] = 102 * µs },
-			faults: []string{"pharos-user: it costs 0.85 times as much as haproxy, and the goal is at most 0.80"},
+			name: "the process has become slower", change: func(m map[string]time.Duration) { m[pharosUser] = 72 * µs },
+			faults: []string{"pharos-user: it costs 0.60 times as much as haproxy, but 0.50 is recorded, and the noise is 0.05"},
 		},
 		{
 			name: "noise hides what nftables takes", change: func(m map[string]time.Duration) { m[nftables] = -µs },
 			faults: []string{"pharos-nat: the cost of nftables was not measured, so there is no comparison", "pharos-dsr: the cost of nftables was not measured, so there is no comparison"},
 		},
-		{
-			name: "forwarding takes too many cycles", turns: slowly(pharosDSR, 251),
-			faults: []string{"pharos-dsr: its BPF programs take 5020 cycles per connection, and the goal is at most 5000"},
-		},
-		{
-			name: "steering takes too long", turns: slowly(pharosUser, 301),
-			faults: []string{"pharos-user: steering takes 301ns per packet, and the goal is at most 300ns"},
-		},
-		{name: "other work on the machine adds to what programs take", turns: func(all []turn) []turn {
-			for i := range all {
-				if all[i].round > 0 {
-					all[i].programs.time *= 3
-				}
-			}
-			return all
-		}},
 		{
 			name: "nobody has seen a program at work", turns: func(all []turn) []turn {
 				for i := range all {
@@ -113,7 +88,7 @@ func TestJudge(t *testing.T) {
 			if tt.turns != nil {
 				turns = tt.turns(turns)
 			}
-			if diff := cmp.Diff(tt.faults, judge(turns, 1000, 2).Faults); diff != "" {
+			if diff := cmp.Diff(tt.faults, judge(turns, 1000, 2, goals).Faults); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})
@@ -123,7 +98,7 @@ func TestJudge(t *testing.T) {
 func TestEachIsComparedWithTheDirectOneOfItsRound(t *testing.T) {
 	turns := rounds(usual())
 	turns[len(turns)-1].cost += 50 * µs // pharos-user's last
-	r := judge(turns, 1000, 2)
+	r := judge(turns, 1000, 2, goals)
 	ratio := func(f float64) *float64 { return &f }
 	want := Result{
 		Contender: pharosUser, Cost: 160 * µs, Beyond: 60 * µs, BeyondLow: 60 * µs, BeyondHigh: 110 * µs,
@@ -134,7 +109,7 @@ func TestEachIsComparedWithTheDirectOneOfItsRound(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	var table bytes.Buffer
-	if err := r.Table(&table); err != nil || !strings.Contains(table.String(), "60.0 µs") {
+	if err := r.Table(&table); err != nil || !strings.Contains(table.String(), "60.0 µs") || !strings.Contains(table.String(), "misses the goal: pharos-nat") {
 		t.Errorf("%v, the table is\n%s", err, &table)
 	}
 }

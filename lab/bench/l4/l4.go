@@ -13,6 +13,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/pharos-lb/pharos/lab/bench/goal"
 )
 
 // Options are the settings of a run.
@@ -69,6 +71,10 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	if o.Progress == nil {
 		o.Progress = func(string) {}
 	}
+	goals, err := goal.CheckedIn()
+	if err != nil {
+		return nil, err
+	}
 	clock, err := clockRate()
 	if err != nil {
 		return nil, err
@@ -111,5 +117,5 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 			turns = append(turns, turn{contender: l.name, failure: err.Error()})
 		}
 	}
-	return judge(turns, o.Connections, clock), nil
+	return judge(turns, o.Connections, clock, goals), nil
 }

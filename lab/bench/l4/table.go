@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Table writes the report for people, and below it the goals that Pharos has missed.
+// Table writes the report for people, and below it the missed goals and the failures.
 func (r *Report) Table(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	_, _ = fmt.Fprintln(w, "CONTENDER\tCONNECTION\tBEYOND DIRECT\tQUARTILES\tVS NFTABLES\tVS HAPROXY\tBPF CYCLES (MEDIAN)\tPER PACKET\tTURNS")
@@ -31,8 +31,13 @@ func (r *Report) Table(out io.Writer) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
+	for _, m := range r.Missed {
+		if _, err := fmt.Fprintf(out, "misses the goal: %s\n", m); err != nil {
+			return err
+		}
+	}
 	for _, f := range r.Faults {
-		if _, err := fmt.Fprintf(out, "misses the goal: %s\n", f); err != nil {
+		if _, err := fmt.Fprintf(out, "fails: %s\n", f); err != nil {
 			return err
 		}
 	}
