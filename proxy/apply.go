@@ -100,7 +100,7 @@ func (p *Proxy) commit(config Config, made prepared) {
 	p.state.config = config
 	// The caller may put other objects into its lists. See changedSince.
 	p.state.config.Listeners, p.state.config.Pools = slices.Clone(config.Listeners), slices.Clone(config.Pools)
-	p.state.bindings = made.bindings
+	p.state.setBindings(made.bindings)
 	p.state.pools = p.updater.Commit(made.pools)
 	p.state.listeners = make(map[string]*listener.Listener, len(config.Listeners))
 	p.state.acceptRates = acceptRates{}
@@ -174,6 +174,6 @@ func (p *Proxy) stopListening() {
 		p.binder.closeBinding(b)
 	}
 	p.mu.Lock()
-	p.state.bindings = make(map[bindKey]*binding)
+	p.state.setBindings(nil)
 	p.mu.Unlock()
 }

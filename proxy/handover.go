@@ -148,7 +148,7 @@ func (p *Proxy) Retire(ctx context.Context) DrainReport {
 	p.state.drain = drainState{begun: true, finished: true, since: time.Now(), inFlight: p.forwarders.inFlight()}
 	drain := p.state.drain
 	bindings := p.state.bindings
-	p.state.bindings = make(map[bindKey]*binding)
+	p.state.setBindings(nil)
 	p.forwarders.http.Mark()
 	for _, l := range p.state.listeners {
 		l.SetClosing(true)

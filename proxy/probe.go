@@ -141,13 +141,23 @@ func (p *probes) Saturated() bool { return p.saturated.Load() }
 // well, they do not wait for long.
 func (p *Proxy) Waiting() []netip.AddrPort {
 	p.mu.RLock()
-	bindings := p.state.bindings
+	queues := p.state.queues
 	p.mu.RUnlock()
-	sockets := make([]*listener.Socket, 0, len(bindings))
-	for _, b := range bindings {
-		sockets = append(sockets, b.socket)
+	return queues.Waiting()
+}
+
+// setBindings replaces the bindings, and the queues that Waiting asks.
+func (s *state) setBindings(bindings map[bindKey]*binding) {
+	var tcp, udp []*listener.Socket
+	for key, b := range bindings {
+		if key.udp {
+			udp = append(udp, b.socket)
+		} else {
+			tcp = append(tcp, b.socket)
+		}
 	}
-	return listener.Waiting(sockets)
+	s.queues.Close()
+	s.bindings, s.queues = bindings, listener.NewQueues(tcp, udp)
 }
 
 // Backlogged reports whether the proxy has worked through a long queue of datagrams at an address within the given time.

@@ -106,6 +106,7 @@ type state struct {
 	config      Config
 	listeners   map[string]*listener.Listener
 	bindings    map[bindKey]*binding
+	queues      *listener.Queues // of the bindings
 	acceptRates acceptRates
 	pools       map[string]*pool.Pool
 	drain       drainState

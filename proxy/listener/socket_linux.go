@@ -177,23 +177,3 @@ func (s *Socket) AcceptQueued() (fd int, ok bool) {
 	}
 	return -1, false
 }
-
-// Waiting returns the addresses of the sockets at which a connection waits to be accepted, or a datagram to be read. It
-// asks the kernel once for all. So a socket that is closed during the call may be named by mistake.
-func Waiting(sockets []*Socket) (at []netip.AddrPort) {
-	fds := make([]unix.PollFd, len(sockets))
-	for i, s := range sockets {
-		s.mu.Lock()
-		fds[i] = unix.PollFd{Fd: int32(s.fd), Events: unix.POLLIN} // poll(2) ignores a negative one
-		s.mu.Unlock()
-	}
-	if n, err := unix.Poll(fds, 0); err != nil || n == 0 {
-		return nil
-	}
-	for i, s := range sockets {
-		if fds[i].Revents&unix.POLLIN != 0 {
-			at = append(at, s.Address())
-		}
-	}
-	return at
-}

@@ -45,38 +45,6 @@ func TestBothFamiliesOfOnePort(t *testing.T) {
 	_ = six.Close()
 }
 
-func TestSocketsAtWhichClientsWait(t *testing.T) {
-	var sockets []*Socket
-	for range 3 {
-		s, err := Bind(netip.MustParseAddrPort("127.0.0.1:0"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() { _ = s.Close() }()
-		sockets = append(sockets, s)
-	}
-	if err := sockets[0].Close(); err != nil {
-		t.Fatal(err)
-	}
-	if at := Waiting(sockets); len(at) > 0 {
-		t.Errorf("without a client, somebody waits at %v", at)
-	}
-	last := sockets[2]
-	c, err := net.Dial("tcp", last.Address().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = c.Close() }()
-	for { // the kernel may finish the handshake after the client has
-		if _, err := unix.Poll([]unix.PollFd{{Fd: int32(last.fd), Events: unix.POLLIN}}, 20_000); err != unix.EINTR {
-			break
-		}
-	}
-	if at := Waiting(sockets); len(at) != 1 || at[0] != last.Address() {
-		t.Errorf("clients wait at %v, want %v", at, last.Address())
-	}
-}
-
 func TestAcceptQueued(t *testing.T) {
 	s, err := Bind(netip.MustParseAddrPort("127.0.0.1:0"))
 	if err != nil {
