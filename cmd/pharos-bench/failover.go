@@ -96,7 +96,7 @@ func newSoakCommand(pharos *string) *cobra.Command {
 		Long: `This benchmark runs contenders side by side, each in its own lab, while wrk sends as
 many requests as it can from each lab's client. Nothing is broken, so each failover is
 a false one: the router drops a node from the VIP's route, or the client learns another
-MAC address for the VIP. It needs Debian's wrk.`,
+MAC address for the VIP. It also counts dropped BGP sessions. It needs Debian's wrk.`,
 		Example: "  pharos-bench failover soak\n  pharos-bench failover soak --contender pharos-arp-50ms,keepalived-10ms --duration 1m",
 		Args:    cli.Args(0, 0, "no arguments"),
 	}

@@ -3,6 +3,7 @@ package failover
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -61,8 +62,8 @@ func RunSoak(ctx context.Context, o SoakOptions) (*SoakReport, error) {
 	}
 	r.Load += " to " + loadAverage()
 	for _, row := range r.Rows {
-		if contender(row.Contender).Ours && len(row.Failovers) > 0 {
-			r.Faults = append(r.Faults, fmt.Sprintf("%s: the number of false failovers is %d, and the goal is 0", row.Contender, len(row.Failovers)))
+		if contender(row.Contender).Ours && len(row.Failovers)+row.Dropped > 0 {
+			r.Faults = append(r.Faults, fmt.Sprintf("%s: false failovers: %d, dropped BGP sessions: %d; the goal is none", row.Contender, len(row.Failovers), row.Dropped))
 		}
 	}
 	return r, nil
@@ -133,6 +134,10 @@ func (o SoakOptions) soak(ctx context.Context, lab *netns.Lab, c Contender, row 
 			path.hops = append(path.hops, n.Addresses[0].String())
 		}
 	}
+	before, err := droppedSessions(ctx, lab)
+	if err != nil {
+		return err
+	}
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	monitor := lab.Command(watching, observer, "ip", "-oneline", "monitor", table)
@@ -165,7 +170,35 @@ func (o SoakOptions) soak(ctx context.Context, lab *netns.Lab, c Contender, row 
 	case early:
 		return fmt.Errorf("ip monitor on %s ended before the load", observer)
 	}
-	return row.readLoad(string(out))
+	after, err := droppedSessions(ctx, lab)
+	row.Dropped = after - before
+	return errors.Join(err, row.readLoad(string(out)))
+}
+
+// droppedSessions returns how many BGP sessions the routers of a lab have lost. A session that returns before a busy
+// router has changed its routes shows only here.
+func droppedSessions(ctx context.Context, lab *netns.Lab) (n int, err error) {
+	for _, r := range lab.NodesOf(topo.RoleRouter) {
+		var summary struct {
+			Peers map[string]struct {
+				Dropped int `json:"connectionsDropped"`
+			} `json:"peers"`
+		}
+		out, err := lab.Command(ctx, r.Name, "vtysh", "-c", "show bgp ipv4 unicast summary json").Output()
+		if err == nil {
+			err = json.Unmarshal(out, &summary)
+		}
+		if err == nil && len(summary.Peers) == 0 {
+			err = errors.New("it lists none")
+		}
+		if err != nil {
+			return 0, fmt.Errorf("read the BGP sessions of %s: %w", r.Name, err)
+		}
+		for _, p := range summary.Peers {
+			n += p.Dropped
+		}
+	}
+	return n, nil
 }
 
 // pathWatch follows the output of "ip -oneline monitor" for routes or neighbors.
@@ -205,6 +238,7 @@ type SoakRow struct {
 	Requests  int       `json:"requests"`
 	Errors    int       `json:"errors"`    // socket errors, timeouts and responses with an error status
 	Failovers []float64 `json:"failovers"` // when each began, in seconds after the start of the load
+	Dropped   int       `json:"dropped"`   // BGP sessions that the router has lost
 }
 
 var (
@@ -234,9 +268,9 @@ func (r *SoakReport) JSON(w io.Writer) error { return writeJSON(w, r) }
 func (r *SoakReport) Table(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "Healthy nodes under full load for %s. The load average was %s.\n\n", r.Duration, r.Load)
-	fmt.Fprintln(w, "CONTENDER\tREQUESTS\tERRORS\tFALSE FAILOVERS")
+	fmt.Fprintln(w, "CONTENDER\tREQUESTS\tERRORS\tFALSE FAILOVERS\tDROPPED BGP SESSIONS")
 	for _, row := range r.Rows {
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\n", row.Contender, row.Requests, row.Errors, len(row.Failovers))
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\n", row.Contender, row.Requests, row.Errors, len(row.Failovers), row.Dropped)
 	}
 	for _, fault := range r.Faults {
 		fmt.Fprintf(w, "\nmisses the goal: %s\n", fault)
