@@ -13,26 +13,26 @@ import (
 	"github.com/pharos-lb/pharos/proxy/loop/splice"
 )
 
-// conn is one socket of a loop. All its methods run on the loop.
+// conn is one socket of a loop. All its methods run on the loop. The order of its fields leaves no padding.
 type conn struct {
 	loop    *Loop
 	fd      int // -1: no socket was made
-	slot    int
+	slot    int32
+	send    int32        // index in loop.sends, unless sending is sendNone
 	handler loop.Handler // nil after Close, Reset, Abort or Closed
 	peer    netip.AddrPort
 	timer   loop.Timer     // time to dial again, or to check for a reset
 	linger  *socket.Linger // nil unless closing
 
 	sendBuffer
-	send int // index in loop.sends, unless sending is sendNone
 
-	stash stash
+	stash *stash // nil: nothing was received during a pause
 
 	to, from *conn         // received data is spliced to "to"; data from "from" is spliced to this connection
 	stream   splice.Stream // spliced data for "to"
 
-	broken  error // error of a failed send; c is read to its end and then fails with this error
-	ending  error // Receiving has ended with this error (errEOF after a FIN), and the handler was not notified yet.
+	broken  error      // error of a failed send; c is read to its end and then fails with this error
+	ending  unix.Errno // Receiving has ended with this error (errEOF after a FIN), and the handler was not notified yet.
 	mark    uint32
 	flow    loop.Flow
 	singles uint8 // number of short messages until receives are multishot again
@@ -67,18 +67,21 @@ type conn struct {
 // need none.
 const watchAfter = 50 * time.Millisecond
 
-var (
-	errEOF    = errors.New("end of stream")
-	errHangup = errors.New("connection reset")
-)
+// errEOF stands for the end of the stream. It is no error number of the system.
+const errEOF = ^unix.Errno(0)
+
+var errHangup = errors.New("connection reset")
 
 // newConn makes a connection; fd may be set later.
 func (l *Loop) newConn(fd int, peer netip.AddrPort) *conn {
 	c := &conn{loop: l, fd: fd, peer: peer, singles: l.firstSingles}
-	c.slot = l.take(c, nil)
+	c.slot = int32(l.take(c, nil))
 	l.load.Add(1)
 	return c
 }
+
+// tag returns the user data for an operation of c.
+func (c *conn) tag(k kind) uint64 { return c.loop.data(k, int(c.slot)) }
 
 // Peer implements [loop.Conn].
 func (c *conn) Peer() netip.AddrPort { return c.peer }
@@ -181,7 +184,7 @@ func (c *conn) expired() {
 		// It is a multishot poll, since a peer's FIN would complete a single
 		// one again and again.
 		c.watching = true
-		c.loop.push(sqe{opcode: opPollAdd, fd: int32(c.fd), len: pollAddMulti, userData: c.loop.data(kindHangup, c.slot)})
+		c.loop.push(sqe{opcode: opPollAdd, fd: int32(c.fd), len: pollAddMulti, userData: c.tag(kindHangup)})
 	}
 }
 

@@ -18,7 +18,7 @@ func (c *conn) dialSocket() {
 	switch {
 	case err == nil:
 		// The handler gets the result in the next round, as it does with TCP.
-		c.loop.push(sqe{opcode: opNop, userData: c.loop.data(kindConnect, c.slot)})
+		c.loop.push(sqe{opcode: opNop, userData: c.tag(kindConnect)})
 	case errors.Is(err, unix.EAGAIN):
 		c.timer.Fire = c.expired
 		c.loop.Arm(&c.timer, socket.Again(&c.full))
@@ -37,7 +37,7 @@ func (c *conn) dialNow() {
 		c.fail(err)
 		return
 	}
-	l.push(sqe{opcode: opPollAdd, fd: int32(c.fd), opFlags: unix.POLLOUT, userData: l.data(kindConnect, c.slot)})
+	l.push(sqe{opcode: opPollAdd, fd: int32(c.fd), opFlags: unix.POLLOUT, userData: c.tag(kindConnect)})
 }
 
 // dialError returns why a dial has failed, or nil. res is the result of a connect, or the events of the poll in dialNow.

@@ -16,7 +16,7 @@ func (c *conn) sendFailed(err error) {
 	if c.broken != nil {
 		return
 	}
-	if c.ending != nil && c.ending != errEOF {
+	if c.ending != 0 && c.ending != errEOF {
 		err = c.ending // A read has taken the first error.
 	}
 	c.broken = err
@@ -78,7 +78,7 @@ func (c *conn) end(reset bool) {
 	}
 	c.unsplice()
 	c.dismissSource()
-	c.stash.drop(&c.loop.stashed)
+	c.dropStash()
 	c.hold()
 	c.loop.Disarm(&c.timer)
 	if !reset {
@@ -135,18 +135,18 @@ func (c *conn) shut() {
 	}
 	c.revoke()
 	c.dropOut(&c.loop.spares)
-	c.stash.drop(&c.loop.stashed)
+	c.dropStash()
 	for _, op := range []struct {
 		k  kind
 		on bool
 	}{{kindReceive, c.receiving}, {kindWritable, c.polling}, {kindHangup, c.watching}, {kindConnect, c.connecting}, {kindReadable, c.awaiting}} {
 		if op.on {
-			l.cancel(l.data(op.k, c.slot))
+			l.cancel(c.tag(op.k))
 		}
 	}
 	if c.fd >= 0 {
 		l.pushInstant(sqe{opcode: opClose, fd: int32(c.fd), userData: userData(kindNone, 0, 0)})
 	}
-	l.release(c.slot)
+	l.release(int(c.slot))
 	l.load.Add(-1)
 }

@@ -481,7 +481,7 @@ func (l *Loop) Dial(address netip.AddrPort, h loop.Handler) loop.Conn {
 	}
 	a := newRawAddress(address)
 	l.addresses = append(l.addresses, a)
-	l.push(sqe{opcode: opConnect, fd: int32(fd), addr: uint64(uintptr(unsafe.Pointer(&a.mem))), off: uint64(a.size), userData: l.data(kindConnect, c.slot)})
+	l.push(sqe{opcode: opConnect, fd: int32(fd), addr: uint64(uintptr(unsafe.Pointer(&a.mem))), off: uint64(a.size), userData: c.tag(kindConnect)})
 	return c
 }
 

@@ -37,7 +37,7 @@ func (c *conn) receive(flags uint16) {
 		ioprio:   flags,
 		fd:       int32(c.fd),
 		bufGroup: bufferGroup,
-		userData: c.loop.data(kindReceive, c.slot),
+		userData: c.tag(kindReceive),
 	})
 }
 
@@ -46,7 +46,7 @@ func (c *conn) receive(flags uint16) {
 func (c *conn) stopReceiving() {
 	if c.receiving && !c.cancelling {
 		c.cancelling = true
-		c.loop.cancel(c.loop.data(kindReceive, c.slot))
+		c.loop.cancel(c.tag(kindReceive))
 	}
 }
 
@@ -87,7 +87,7 @@ func (c *conn) Resume() {
 		return
 	}
 	c.paused = false
-	if !c.receiving || len(c.stash.data) > 0 {
+	if !c.receiving || !c.stash.empty() {
 		c.loop.later(c) // not from within the caller's callback
 	}
 }
@@ -116,8 +116,8 @@ func (c *conn) received(res int32, data []byte, more bool) {
 		} else if c.singles > 0 {
 			c.singles--
 		}
-		if c.paused || len(c.stash.data) > 0 {
-			c.stash.add(data, &c.loop.stashed)
+		if c.paused || !c.stash.empty() {
+			c.addToStash(data)
 			if len(data) == bufferSize {
 				c.singles = singleReceives // The next large message would probably be copied here as well.
 			}
@@ -133,7 +133,7 @@ func (c *conn) received(res int32, data []byte, more bool) {
 		c.ending = errno
 		if c.broken != nil {
 			c.broken = errno // The receive has taken the first error.
-		} else if c.paused || len(c.stash.data) > 0 {
+		} else if c.paused || !c.stash.empty() {
 			c.sendFailed(errno)
 			return
 		}
@@ -142,7 +142,7 @@ func (c *conn) received(res int32, data []byte, more bool) {
 		return
 	}
 	emptied := res > 0 && len(data) < bufferSize && c.broken == nil // probably; if not, the next receive reads the rest
-	c.readable = c.ending == nil && !emptied || c.broken != nil
+	c.readable = c.ending == 0 && !emptied || c.broken != nil
 	if c.queued || c.paused {
 		return // read is called later
 	}
@@ -195,7 +195,7 @@ func (c *conn) read() {
 	case !c.reads() || c.readable:
 	case c.to != nil:
 		c.awaitReadable()
-	case c.ending == nil:
+	case c.ending == 0:
 		c.receive(recvPollFirst)
 	case c.broken != nil:
 		c.readOut(c.ending == errEOF)
@@ -220,35 +220,44 @@ func (c *conn) reads() bool {
 // can take megabytes from a fast server before the handler pauses it, and a slow client then keeps them in memory.
 const stashLimit = 1 << 20
 
-// stash keeps the data that a connection receives during a pause. total counts the memory of all stashes of the loop.
+// stash keeps the data that a connection receives during a pause. Loop.stashed counts the memory of all stashes.
 type stash struct {
 	data []byte
 	size int // These bytes were allocated for data. They are in use until all of it is delivered.
 }
 
-func (s *stash) add(data []byte, total *int) {
+func (s *stash) empty() bool { return s == nil || len(s.data) == 0 }
+
+func (c *conn) addToStash(data []byte) {
+	if c.stash == nil {
+		c.stash = new(stash)
+	}
+	s := c.stash
 	before := cap(s.data)
 	s.data = append(s.data, data...)
 	s.size += cap(s.data) - before
-	*total += cap(s.data) - before
+	c.loop.stashed += cap(s.data) - before
 }
 
-func (s *stash) drop(total *int) {
-	*total -= s.size
-	*s = stash{}
+func (c *conn) dropStash() {
+	if c.stash != nil {
+		c.loop.stashed -= c.stash.size
+		c.stash = nil
+	}
 }
 
 // unstash passes the data that was received while paused to the handler, and
 // reports whether this was complete.
 func (c *conn) unstash() bool {
-	for b := c.stash.data; len(b) > 0; b = c.stash.data {
+	for !c.stash.empty() {
 		if c.dead || c.handler == nil || c.paused {
 			return false
 		}
+		b := c.stash.data
 		n := min(len(b), loop.ReadSize)
 		c.stash.data = b[n:]
 		c.flow.Deliver(c.handler, b[:n])
 	}
-	c.stash.drop(&c.loop.stashed)
+	c.dropStash()
 	return true
 }

@@ -82,7 +82,7 @@ func (c *conn) gather(b []byte) bool {
 	}
 	l.sends.all[i] = send{p, c}
 	l.sends.round = append(l.sends.round, i)
-	c.sending, c.send = sendGathered, i
+	c.sending, c.send = sendGathered, int32(i)
 	return true
 }
 
@@ -230,7 +230,7 @@ func (c *conn) awaitWritable() {
 		return
 	}
 	c.polling = true
-	c.loop.push(sqe{opcode: opPollAdd, fd: int32(c.fd), opFlags: unix.POLLOUT, userData: c.loop.data(kindWritable, c.slot)})
+	c.loop.push(sqe{opcode: opPollAdd, fd: int32(c.fd), opFlags: unix.POLLOUT, userData: c.tag(kindWritable)})
 	if c.handler == nil {
 		c.hold() // stop receiving, since closing may take a while
 	}

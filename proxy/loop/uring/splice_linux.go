@@ -16,7 +16,7 @@ func (c *conn) SpliceTo(to loop.Conn, most int64) bool {
 		return false
 	}
 	c.singles = singleReceives // If a receive is in the way now, the next message can be spliced.
-	if c.dead || c.eof || c.connecting || c.receiving || c.ending != nil || len(c.stash.data) > 0 || c.broken != nil || c.to != nil ||
+	if c.dead || c.eof || c.connecting || c.receiving || c.ending != 0 || !c.stash.empty() || c.broken != nil || c.to != nil ||
 		d.dead || d.closing || d.finish || d.connecting || d.broken != nil || d.from != nil || d.unsent() {
 		return false
 	}
@@ -114,7 +114,7 @@ func (c *conn) pump() {
 func (c *conn) awaitReadable() {
 	if !c.awaiting {
 		c.awaiting = true
-		c.loop.push(sqe{opcode: opPollAdd, fd: int32(c.fd), opFlags: unix.POLLIN | unix.POLLRDHUP, userData: c.loop.data(kindReadable, c.slot)})
+		c.loop.push(sqe{opcode: opPollAdd, fd: int32(c.fd), opFlags: unix.POLLIN | unix.POLLRDHUP, userData: c.tag(kindReadable)})
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+	"unsafe"
 )
 
 // Each slow client once held all that its server had sent in one go, which was half a megabyte and more.
@@ -37,7 +38,9 @@ func TestPausedConnectionsLeaveDataInTheKernel(t *testing.T) {
 		defer close(checked)
 		held := 0
 		for _, c := range conns {
-			held += len(c.stash.data)
+			if c.stash != nil {
+				held += len(c.stash.data)
+			}
 			c.Abort()
 		}
 		if held > stashLimit+2*size {
@@ -48,4 +51,11 @@ func TestPausedConnectionsLeaveDataInTheKernel(t *testing.T) {
 		}
 	})
 	<-checked
+}
+
+// A node may have millions of connections, and Go rounds a size up to the next of its classes.
+func TestSizeOfAConnection(t *testing.T) {
+	if size := unsafe.Sizeof(conn{}); size > 256 {
+		t.Errorf("a connection takes %d bytes, want at most 256", size)
+	}
 }
