@@ -1,6 +1,7 @@
 package l7
 
 import (
+	"net/netip"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/accept"
@@ -32,25 +33,79 @@ type session struct {
 	index int        // in w.sessions
 	timer loop.Timer // bounds how long the client may take for its next request, or to leave
 
+	in     []byte        // bytes of the client that were not used yet
+	served int           // number of requests that were answered
+	active time.Duration // when the client last sent or took anything
+	slot   accept.Slot
+	local  *netip.AddrPort // caches the exchanges' local address; nil: none has needed it
+
+	m *h2Session  // It is set if the client speaks HTTP/2, and then handles the requests.
+	x *h1Exchange // Between requests, it is w.vacant.
+
+	lingered  int32 // bytes dropped while lingering
 	phase     phase
-	in        []byte // bytes of the client that were not used yet
-	waiting   bool   // the timer runs for a head that has begun
-	advancing bool   // advance is running
+	waiting   bool // the timer runs for a head that has begun
+	advancing bool // advance is running
 	clientEOF bool
 	broken    bool // a tunnel: the client has gone, and the rest of its data is read
 	gone      bool
-	blanks    uint8         // empty lines since the last request
-	served    int           // number of requests that were answered
-	active    time.Duration // when the client last sent or took anything
-	lingered  int           // bytes dropped while lingering
-
-	slot accept.Slot
-
-	m    *h2Session // It is set if the client speaks HTTP/2, and then handles the requests.
-	x    exchange
-	body http1.Body // parses the request's body
+	blanks    uint8 // empty lines since the last request
 	requestState
 }
+
+// h1Exchange is what a session needs only during a request. It borrows that from its worker, since most connections are idle.
+type h1Exchange struct {
+	exchange
+	body    http1.Body // parses the request's body
+	spareIn []byte     // an empty buffer for session.in
+}
+
+// maxSpareExchanges limits the unused exchanges that a loop keeps.
+const maxSpareExchanges = 1024
+
+// borrow gives the session an exchange.
+func (s *session) borrow() {
+	w := s.w
+	if n := len(w.spareExchanges) - 1; n >= 0 {
+		s.x, w.spareExchanges[n] = w.spareExchanges[n], nil
+		w.spareExchanges = w.spareExchanges[:n]
+	} else {
+		s.x = &h1Exchange{}
+		s.x.w = w
+		s.x.init(s.x.watchdog.expired)
+	}
+	x := s.x
+	x.l, x.port, x.down, x.front, x.peer, x.local = s.l, s.slot.Port, s, s.conn, s.peer(), netip.AddrPort{}
+	if s.local != nil {
+		x.local = *s.local
+	}
+	if s.in == nil {
+		s.in, x.spareIn = x.spareIn, nil
+	}
+}
+
+// giveBack returns the session's exchange, if it has one. That must have ended. It still refers to the session,
+// since its methods may be on the stack.
+func (s *session) giveBack() {
+	w, x := s.w, s.x
+	if x == &w.vacant {
+		return
+	}
+	s.x = &w.vacant
+	if s.local == nil && x.local.IsValid() && !s.gone {
+		s.local = new(x.local)
+	}
+	if len(s.in) == 0 && s.in != nil {
+		s.in, x.spareIn = nil, reclaim(s.in)
+	}
+	x.reclaim()
+	if len(w.spareExchanges) < maxSpareExchanges {
+		w.spareExchanges = append(w.spareExchanges, x)
+	}
+}
+
+// peer is the other end of the connection.
+func (s *session) peer() netip.AddrPort { return accept.Unmapped(s.conn.Peer()) }
 
 // requestState has the session's state for one request.
 type requestState struct {
@@ -88,7 +143,7 @@ func (s *session) Data(b []byte) {
 	s.active = s.w.loop.Now()
 	switch s.phase {
 	case lingering:
-		if s.lingered += len(b); s.lingered > maxLinger {
+		if s.lingered += int32(len(b)); s.lingered > maxLinger {
 			s.conn.Close() // The response may still be on its way.
 			s.leave()
 		}
@@ -167,7 +222,9 @@ func (s *session) advance(b []byte) {
 		return
 	}
 	if len(b) == 0 {
-		s.in = reclaim(s.in)
+		if s.in = reclaim(s.in); s.phase == awaitHead {
+			s.in = nil // An idle connection keeps no buffer.
+		}
 		return
 	}
 	s.in = append(s.in[:0], b...)
@@ -232,9 +289,10 @@ func (s *session) step(b []byte) (n int, more bool) {
 func (s *session) begin(req *http1.Request) {
 	s.waiting, s.blanks = false, 0
 	s.requestState = requestState{client10: req.Minor == 0, closeAfter: !req.KeepAlive, isHead: string(req.Method) == "HEAD"}
-	s.body.Reset(req.Body, req.ContentLength)
+	s.borrow()
+	s.x.body.Reset(req.Body, req.ContentLength)
 	s.phase = awaitBody
-	if s.body.Done() {
+	if s.x.body.Done() {
 		s.phase = awaitResponse
 	}
 	s.w.loop.Disarm(&s.timer)
@@ -250,18 +308,18 @@ func (s *session) passBody(b []byte) (n int, more bool) {
 		}
 		return 0, false
 	}
-	data, n, err := s.body.Next(b)
+	data, n, err := s.x.body.Next(b)
 	if err != nil {
 		s.x.fail(err.Status, reason.OfStatus(err.Status))
 		return n, false
 	}
-	done := s.body.Done()
+	done := s.x.body.Done()
 	if done {
 		s.phase, s.closeAfter = awaitResponse, s.closeAfter || s.lostSpliced()
 	}
 	if len(data) > 0 || done {
 		s.x.watchdog.touch()
-		s.x.upload.write(data, done, s.body.Trailer())
+		s.x.upload.write(data, done, s.x.body.Trailer())
 	}
 	return n, n > 0
 }
@@ -276,7 +334,9 @@ func (s *session) Drained() {
 		s.m.drained()
 		return
 	}
-	s.x.answer.drained()
+	if s.x.active() {
+		s.x.answer.drained()
+	}
 }
 
 // more implements downstream: it uses what waits in s.in, and lets the client
@@ -344,6 +404,7 @@ func (s *session) leave() {
 	}
 	s.gone = true
 	s.x.cancel()
+	s.giveBack()
 	if s.m != nil {
 		s.m.close()
 	}
@@ -376,7 +437,7 @@ func (s *session) expired() {
 // refuse answers a malformed or incomplete request. It then ends the connection, since the start of
 // the next request is unknown.
 func (s *session) refuse(err *http1.Error) {
-	s.w.refused(s.l, s.x.peer, err.Status, err.Reason, "HTTP/1.1")
+	s.w.refused(s.l, s.peer(), err.Status, err.Reason, "HTTP/1.1")
 	s.requestState = requestState{closeAfter: true}
 	s.reply(reply.Sized(s.w.replies.Failure(err.Status, reason.OfStatus(err.Status), 0, "", &s.l.Frontend().HTTP)))
 }
@@ -413,7 +474,7 @@ func (s *session) next() {
 		return
 	}
 	s.phase = awaitHead
-	s.x.reclaim()
+	s.giveBack()
 	// The connection stays open even if the listener began to close after the head was sent. That head
 	// told the client to keep the connection, and the client may be using it.
 	if s.clientEOF && len(s.in) == 0 && !s.advancing {

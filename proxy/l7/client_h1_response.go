@@ -107,6 +107,11 @@ func (s *session) direct() loop.Conn {
 func (s *session) switched(res *http1.Response) {
 	s.w.out = appendHead(s.w.out, res.Status, res.Reason, s.x.answer.fieldsOut(res), asIs, "Upgrade")
 	s.phase = tunnel
+	// A tunnel may last for days, and must not keep the buffers that other requests have grown.
+	s.x.request.again, s.x.spareIn = nil, nil
+	if len(s.in) == 0 {
+		s.in = nil
+	}
 	s.more() // the client may already have sent bytes for the tunnel
 }
 
@@ -126,7 +131,7 @@ func (s *session) finishTunnel() {
 
 // reply implements downstream.
 func (s *session) reply(a *step.Answer) {
-	last := s.closeAfter || !s.body.Done() || s.l.Closing()
+	last := s.closeAfter || !s.x.body.Done() || s.l.Closing()
 	s.closeAfter = last
 	s.w.out = appendHead(s.w.out, a.Status, []byte(reply.Phrase(a.Status)), a.Fields, asIs, s.connection())
 	if !s.isHead {
@@ -159,7 +164,7 @@ func (s *session) done() {
 	switch {
 	case !s.closeAfter:
 		s.next()
-	case s.body.Done() && len(s.in) == 0:
+	case s.x.body.Done() && len(s.in) == 0:
 		s.conn.Close()
 		s.leave()
 	default:

@@ -1,6 +1,8 @@
 package l7
 
 import (
+	"net/netip"
+
 	"github.com/pharos-lb/pharos/proxy/l7/reason"
 	"github.com/pharos-lb/pharos/proxy/loop"
 	"github.com/pharos-lb/pharos/proxy/step"
@@ -20,7 +22,7 @@ type h2Session struct {
 // beginHTTP2 switches the session to HTTP/2, beginning with the connection's first byte.
 func (s *session) beginHTTP2() {
 	config := http2.ServerConfig(s.l.Frontend().HTTP.Limits)
-	config.Strikes = s.w.floods.Count(s.x.peer.Addr(), s.w.loop.Now())
+	config.Strikes = s.w.floods.Count(s.peer().Addr(), s.w.loop.Now())
 	m := &h2Session{w: s.w, s: s}
 	m.h2 = http2.NewServerConn(s.w.shared2, s.conn, &config, m)
 	s.m = m
@@ -49,8 +51,8 @@ func (m *h2Session) after(err *http2.Error) {
 	case s.gone:
 	case err != nil:
 		// A trusted proxy carries many clients, so its connection is not closed because of one bad client.
-		if (err == http2.ErrResets || err == http2.ErrProvoked) && !s.l.Frontend().HTTP.Trusts(s.x.peer.Addr()) {
-			m.w.floods.Add(s.x.peer.Addr(), m.w.loop.Now())
+		if (err == http2.ErrResets || err == http2.ErrProvoked) && !s.l.Frontend().HTTP.Trusts(s.peer().Addr()) {
+			m.w.floods.Add(s.peer().Addr(), m.w.loop.Now())
 		}
 		if err.Code == http2.EnhanceYourCalm {
 			s.lingered = maxLinger - floodLinger
@@ -99,7 +101,7 @@ func (m *h2Session) close() {
 
 // Refused implements [http2.ServerHandler].
 func (m *h2Session) Refused(err *http2.Error) {
-	m.w.refused(m.s.l, m.s.x.peer, err.Status, err.Reason, "HTTP/2.0")
+	m.w.refused(m.s.l, m.s.peer(), err.Status, err.Reason, "HTTP/2.0")
 }
 
 // Request implements [http2.ServerHandler].
@@ -111,8 +113,8 @@ func (m *h2Session) Request(hs *http2.Stream, req *http2.Request, end bool) {
 	m.streams = append(m.streams, t)
 	t.isHead = string(req.Method) == "HEAD"
 	t.whole = end
-	t.x.w, t.x.l, t.x.down, t.x.peer = m.w, m.s.l, t, m.s.x.peer
-	t.x.front, t.x.local, t.x.port = m.s.conn, m.s.x.local, m.s.x.port
+	t.x.w, t.x.l, t.x.down, t.x.peer = m.w, m.s.l, t, m.s.peer()
+	t.x.front, t.x.local, t.x.port = m.s.conn, netip.AddrPort{}, m.s.slot.Port
 	r := &m.w.request
 	r.Make(req.Method, req.Path, req.Authority, req.Fields, req.ContentLength, end, req.Continue)
 	t.x.begin(r)

@@ -212,7 +212,7 @@ func (s *Server) Dismiss(who func(client netip.Addr) bool) {
 
 func (w *worker) dismiss(who func(client netip.Addr) bool) {
 	walk.Each(w.loop, &w.sessions, func(s *session) {
-		if !s.l.Probe && who(s.x.peer.Addr()) {
+		if !s.l.Probe && who(s.peer().Addr()) {
 			s.dismiss()
 		}
 	}, nil)

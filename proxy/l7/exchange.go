@@ -20,8 +20,8 @@ import (
 	"github.com/pharos-lb/pharos/proxy/wire/http1"
 )
 
-// exchange is one request and its response. It lives in its downstream, and is used
-// again for the next request.
+// exchange is one request and its response. It is used again for later requests, also for those of other
+// connections. So work that may outlast a request must check that it still belongs to the exchange.
 type exchange struct {
 	w    *worker
 	l    *listener.Listener

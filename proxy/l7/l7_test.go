@@ -131,7 +131,7 @@ func TestTransitions(t *testing.T) {
 				var got []state
 				r.w.watch = func(x *exchange, to state) {
 					check(x, to)
-					if x == &mine.x {
+					if x.down == mine {
 						got = append(got, to)
 					}
 				}

@@ -75,7 +75,7 @@ func (s *Server) Trim() {
 		loop.Call(l, func() {
 			l.Trim()
 			w := s.workers[l]
-			w.bodies, w.streams, w.spare, w.spareEffects = loop.Spares{}, nil, nil, nil
+			w.bodies, w.streams, w.spare, w.spareEffects, w.spareExchanges = loop.Spares{}, nil, nil, nil, nil
 			w.subrequests = nil
 		})
 	}

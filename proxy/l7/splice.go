@@ -49,11 +49,11 @@ func (u *serverConn) Spliced(n int) (more bool) {
 
 // splice begins to splice the request's body, if that is possible.
 func (s *session) splice() {
-	if s.gone || s.phase != awaitBody || len(s.in) > 0 || s.body.Left() < spliceUploadFrom {
+	if s.gone || s.phase != awaitBody || len(s.in) > 0 || s.x.body.Left() < spliceUploadFrom {
 		return
 	}
 	if c, ok := accept.Unwrapped(s.conn).(loop.Splicer); ok {
-		if to := s.x.upload.direct(); to != nil && c.SpliceTo(to, s.body.Left()) {
+		if to := s.x.upload.direct(); to != nil && c.SpliceTo(to, s.x.body.Left()) {
 			s.x.upload.spliced, s.x.request.forgot = true, true
 		}
 	}
@@ -63,9 +63,9 @@ func (s *session) splice() {
 func (s *session) Spliced(n int) (more bool) {
 	s.active = s.w.loop.Now()
 	s.x.watchdog.touch()
-	s.body.Skip(n)
+	s.x.body.Skip(n)
 	s.x.request.bytes += int64(n)
-	if s.body.Done() {
+	if s.x.body.Done() {
 		s.phase = awaitResponse
 		s.x.upload.write(nil, true, nil)
 		return false

@@ -67,7 +67,7 @@ func (r *socketRig) ask(f func(*exchange) bool) bool {
 	loop, result := r.proxy.loops[0], make(chan bool)
 	loop.Post(func() {
 		sessions := r.proxy.workers[loop].sessions
-		result <- len(sessions) == 1 && sessions[0].x.active() && f(&sessions[0].x)
+		result <- len(sessions) == 1 && sessions[0].x.active() && f(&sessions[0].x.exchange)
 	})
 	return <-result
 }

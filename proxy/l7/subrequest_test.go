@@ -297,7 +297,7 @@ func keptAuth(request []byte) (once func(), served func() int) {
 	return func() {
 		s.Data(request)
 		answer(&sub.x, decision)
-		answer(&s.x, response)
+		answer(&s.x.exchange, response)
 	}, func() int { return s.served }
 }
 

@@ -69,6 +69,9 @@ type worker struct {
 	// watch is called before each change of an exchange's state. Only tests set it.
 	watch func(x *exchange, to state)
 
+	spareExchanges []*h1Exchange
+	vacant         h1Exchange // All sessions without a request point to it. It is never active.
+
 	// One of each is enough, since no parsed message outlives a callback.
 	request        http1.Request
 	response       http1.Response
@@ -131,7 +134,7 @@ func (w *worker) begin(l *listener.Listener, conn loop.Conn, slot accept.Slot) l
 	at := l.Frontend()
 	if at.TLS == nil {
 		s := w.admit(l, conn)
-		s.slot, s.x.port = slot, slot.Port
+		s.slot = slot
 		return s
 	}
 	return w.tls.Accept(conn, &tlsconn.Acceptor{
@@ -141,12 +144,12 @@ func (w *worker) begin(l *listener.Listener, conn loop.Conn, slot accept.Slot) l
 		Accepted: func(c loop.Conn, state tls.ConnectionState) loop.Handler {
 			l.Secured(state.DidResume)
 			s := w.admit(l, c)
-			s.slot, s.x.port = slot, slot.Port
+			s.slot = slot
 			if state.NegotiatedProtocol == "h2" {
 				s.beginHTTP2()
 				w.shared2.Flush()
 			}
-			if l.Denied.Has(s.x.peer.Addr()) { // the client was denied during the handshake
+			if l.Denied.Has(s.peer().Addr()) { // the client was denied during the handshake
 				w.loop.Post(s.dismiss)
 			}
 			return s
@@ -163,17 +166,15 @@ func (w *worker) begin(l *listener.Listener, conn loop.Conn, slot accept.Slot) l
 
 // admit makes the session of a client connection of l.
 func (w *worker) admit(l *listener.Listener, conn loop.Conn) *session {
-	s := &session{w: w, l: l, conn: conn, index: len(w.sessions), active: w.loop.Now()}
+	s := &session{w: w, l: l, conn: conn, index: len(w.sessions), active: w.loop.Now(), x: &w.vacant}
 	s.timer.Fire = s.expired
-	s.x = exchange{w: w, l: l, down: s, peer: accept.Unmapped(conn.Peer()), front: conn}
-	s.x.init(s.x.watchdog.expired)
 	w.sessions = append(w.sessions, s)
 	if !l.Probe {
 		w.open.Add(1)
 	}
 	l.Open.Add(1)
 	l.Accepted.Inc(w.number)
-	l.Clients.Note(w.number, s.x.peer.Addr(), s.active, tally.Load{Connections: 1})
+	l.Clients.Note(w.number, s.peer().Addr(), s.active, tally.Load{Connections: 1})
 	w.loop.Arm(&s.timer, l.Frontend().HTTP.Header)
 	return s
 }
@@ -190,7 +191,7 @@ func (w *worker) forget(s *session) {
 // exchanges calls f for each exchange that is under way.
 func (s *session) exchanges(f func(*exchange)) {
 	if s.x.active() {
-		f(&s.x)
+		f(&s.x.exchange)
 	}
 	if s.m == nil {
 		return
