@@ -2,6 +2,9 @@ package replace
 
 import (
 	"bytes"
+	"encoding/binary"
+	"slices"
+	"sync"
 
 	"github.com/pharos-lb/pharos/proxy/step"
 )
@@ -22,6 +25,9 @@ const (
 	nowhere    = int(^uint(0) >> 1)
 )
 
+// copies has buffers for body.lower, which a response needs only during a call of Next.
+var copies = sync.Pool{New: func() any { return new([]byte) }}
+
 // Next implements [step.Body]. The earliest match is replaced. If several texts match at one
 // position, the first in the configuration wins. Inserted text is not searched again.
 func (b *body) Next(dst, piece []byte, last bool) ([]byte, *step.Refusal) {
@@ -34,16 +40,20 @@ func (b *body) Next(dst, piece []byte, last bool) ([]byte, *step.Refusal) {
 		all = b.held
 	}
 	if b.step.anyCase {
-		b.lower = lower(b.lower[:0], all)
+		buffer := copies.Get().(*[]byte)
+		*buffer = lower(*buffer, all)
+		b.lower = *buffer
+		defer func() { b.lower = nil; copies.Put(buffer) }()
 	}
 	for i := range b.found {
 		b.found[i] = unsearched
 	}
+	dst = slices.Grow(dst, len(all)+len(all)/8)
 	at := 0
 	for {
 		which, place := b.next(all, at)
 		end, by := len(all), nowhere
-		if !last {
+		if !last && place > len(all)-b.step.longest { // No partial match can start before an earlier place.
 			end, by = b.partial(all, at)
 		}
 		if which < 0 || place > end || place == end && which > by {
@@ -105,15 +115,25 @@ func (b *body) partial(all []byte, at int) (place, which int) {
 	return len(all), nowhere
 }
 
-// lower appends text with its ASCII letters in lower case, so that places stay the same.
-func lower(dst, text []byte) []byte {
-	for _, c := range text {
+// lower returns text with its ASCII letters in lower case, so that places stay the same. It overwrites buffer.
+func lower(buffer, text []byte) []byte {
+	const each = 0x0101010101010101
+	out := slices.Grow(buffer[:0], len(text))[:len(text)]
+	rest := out
+	for ; len(text) >= 8 && len(rest) >= 8; text, rest = text[8:], rest[8:] {
+		// In each of eight bytes, the sums set the highest bit if it is at least 'A', and if it is beyond 'Z'.
+		word := binary.LittleEndian.Uint64(text)
+		ascii := word & (0x7f * each)
+		capitals := (ascii + (0x80-'A')*each) &^ (ascii + (0x7f-'Z')*each) &^ word & (0x80 * each)
+		binary.LittleEndian.PutUint64(rest, word|capitals>>2)
+	}
+	for i, c := range text {
 		if 'A' <= c && c <= 'Z' {
 			c += 'a' - 'A'
 		}
-		dst = append(dst, c)
+		rest[i] = c
 	}
-	return dst
+	return out
 }
 
 func upper(c byte) byte {

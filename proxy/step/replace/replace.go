@@ -16,6 +16,7 @@ type Step struct {
 	texts   []text
 	longest int       // bytes, of the texts to be replaced
 	begins  [256]bool // An element is true if a text to be replaced can begin with that byte.
+	short   int64     // A body of up to this many bytes is changed on the event loop.
 	anyCase bool      // the case of some texts does not matter
 }
 
@@ -36,7 +37,11 @@ func ChangedTypes(r *config.Route) []string {
 // New returns the step for the response_body of a rewrite.
 func New(c config.BodyEdit) *Step {
 	s := &Step{types: step.MediaPatterns(c.Types)}
+	growth := 1 // A body can become at most this many times as long.
 	for _, t := range c.Replace {
+		if !t.Once {
+			growth = max(growth, 1+len(t.To)/len(t.From))
+		}
 		one := text{from: []byte(t.From), to: []byte(t.To), anyCase: t.IgnoreCase, once: t.Once}
 		if one.anyCase {
 			one.from = lower(nil, one.from)
@@ -47,8 +52,13 @@ func New(c config.BodyEdit) *Step {
 		s.longest = max(s.longest, len(one.from))
 		s.texts = append(s.texts, one)
 	}
+	s.short = int64(loopWork / (len(s.texts) + growth))
 	return s
 }
+
+// loopWork limits the bytes that are searched and written for a response on the event loop. For so few,
+// the way to another thread and back would cost more than the work.
+const loopWork = 128 << 10
 
 // Request implements [step.Step]. It asks the server not to compress, since a compressed body cannot be changed.
 func (s *Step) Request(step.Request) step.Result {
@@ -77,8 +87,7 @@ func (s *Step) Response(head *http1.Response) step.Response {
 	if !fits {
 		return step.Response{}
 	}
-	// A piece of 16 KB takes 20 µs and more, which would hold up others.
-	return step.Response{Edits: changed, Body: &body{step: s}, Slow: true}
+	return step.Response{Edits: changed, Body: &body{step: s}, Slow: head.Body != http1.Length || head.ContentLength > s.short}
 }
 
 func (s *Step) has(mediaType string) bool {

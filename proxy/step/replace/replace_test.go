@@ -1,6 +1,7 @@
 package replace
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -104,5 +105,47 @@ func BenchmarkNext(b *testing.B) {
 				out, _ = one.Next(out[:0], page, false)
 			}
 		})
+	}
+}
+
+func TestOnlyASCIILettersAreLowered(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		text := rapid.SliceOfN(rapid.ByteRange(0, 255), 0, 40).Draw(rt, "text")
+		for c := range 256 {
+			text = append(text, byte(c))
+		}
+		for i, got := range lower(nil, text) {
+			want := text[i]
+			if 'A' <= want && want <= 'Z' {
+				want += 'a' - 'A'
+			}
+			if got != want {
+				rt.Fatalf("%#x became %#x", text[i], got)
+			}
+		}
+	})
+}
+
+func TestOnlyLittleWorkStaysOnTheEventLoop(t *testing.T) {
+	link := config.Replacement{From: "http:", To: "https:"}
+	for _, tt := range []struct {
+		name    string
+		texts   []config.Replacement
+		framing string
+		slow    bool
+	}{
+		{"a short body", []config.Replacement{link}, "Content-Length: 16000", false},
+		{"a long body", []config.Replacement{link}, "Content-Length: 100000", true},
+		{"an unknown length", []config.Replacement{link}, "Transfer-Encoding: chunked", true},
+		{"many texts", slices.Repeat([]config.Replacement{link}, 50), "Content-Length: 16000", true},
+		{"a body that may grow", []config.Replacement{{From: "a", To: strings.Repeat("b", 1000)}}, "Content-Length: 16000", true},
+	} {
+		head, limits := &http1.Response{}, http1.ResponseLimits()
+		if _, err := head.Parse([]byte("HTTP/1.1 200 OK\r\nContent-Type: text/html\r\n"+tt.framing+"\r\n\r\n"), &limits, false); err != nil {
+			t.Fatal(err)
+		}
+		if got := New(config.BodyEdit{Types: []string{"text/html"}, Replace: tt.texts}).Response(head); got.Body == nil || got.Slow != tt.slow {
+			t.Errorf("%s: %+v", tt.name, got)
+		}
 	}
 }
