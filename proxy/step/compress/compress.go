@@ -13,7 +13,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/wire/http1"
 )
 
-// Step compresses the responses of servers. Package l7 calls it outside the event loops.
+// Step compresses the responses of servers. Package l7 compresses long bodies outside the event loops.
 type Step struct {
 	config.Compress // Its Types are patterns for [step.Like].
 	codings         []Coding
@@ -84,6 +84,7 @@ func (s *asIs) Response(head *http1.Response) step.Response {
 type response struct {
 	*Step
 	coding Coding
+	body   body
 	weak   bool // the request names an entity tag that is weak
 	open   bool // its encoder counts toward the memory budget
 }
@@ -107,7 +108,8 @@ func (r *response) Response(head *http1.Response) step.Response {
 		// The client has the weak tag of the compressed response, so the 304 must have that tag too (RFC 9110 section 15.4.5).
 		return step.Response{Edits: notModified}
 	}
-	if f := r.facts(head); !r.takes(head.Status, &f) {
+	f := r.facts(head)
+	if !r.takes(head.Status, &f) {
 		return step.Response{}
 	}
 	if !budget.Memory.Allows(budget.Compression, encoders.open.Add(r.coding.memory())) {
@@ -115,7 +117,10 @@ func (r *response) Response(head *http1.Response) step.Response {
 		return step.Response{Edits: uncompressed}
 	}
 	r.open = true
-	return step.Response{Edits: &compressed[r.coding], Body: &body{coding: r.coding}, Slow: true}
+	// For a short body, the way to another thread and back would cost as much as the compression.
+	slow := f.length < 0 || f.length > short || r.coding == Brotli
+	r.body = body{coding: r.coding, left: f.length}
+	return step.Response{Edits: &compressed[r.coding], Body: &r.body, Slow: slow}
 }
 
 // acceptRanges is removed, since the server's ranges refer to the uncompressed body.
