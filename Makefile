@@ -86,7 +86,7 @@ deps-%:
 bin/tofu:
 	@lab/deps.sh tofu
 bin/peers: | deps-bench
-	@lab/images/debian-root.sh unstable $(CURDIR)/$@ haproxy nginx-light libnginx-mod-stream
+	@lab/images/debian-root.sh unstable $(CURDIR)/$@ haproxy nginx-light libnginx-mod-stream libnginx-mod-http-brotli-filter
 bin/router-trixie: | deps-test
 	@lab/images/debian-root.sh trixie $(CURDIR)/$@
 bin/debian-%: | deps-test

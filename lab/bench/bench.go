@@ -39,6 +39,7 @@ type Sample struct {
 	P50    time.Duration // latency; 0: not measured
 	P99    time.Duration
 	Memory int64 // memory of the proxy per unit, in bytes; 0: not measured
+	Size   int64 // mean size of a response with its headers, in bytes; 0: not measured
 }
 
 // PerUnit returns the CPU time per unit.
@@ -59,6 +60,7 @@ type Result struct {
 	P50    time.Duration `json:"p50_ns,omitempty"`
 	P99    time.Duration `json:"p99_ns,omitempty"`
 	Memory int64         `json:"bytes_per_unit,omitempty"`
+	Size   int64         `json:"response_bytes,omitempty"`
 	Units  int           `json:"units"` // number of units in that turn
 	Failed int           `json:"failed"`
 	Why    string        `json:"why_failed,omitempty"` // reason for one of the failures
@@ -210,7 +212,7 @@ func middle(proxy string, turns []Sample) Result {
 		return cmp.Or(cmp.Compare(x.PerUnit(), y.PerUnit()), cmp.Compare(x.Memory, y.Memory))
 	})
 	m := turns[len(turns)/2]
-	r := Result{Proxy: proxy, CPU: m.PerUnit(), Low: turns[len(turns)/4].PerUnit(), High: turns[len(turns)*3/4].PerUnit(), Memory: m.Memory, Units: m.Units}
+	r := Result{Proxy: proxy, CPU: m.PerUnit(), Low: turns[len(turns)/4].PerUnit(), High: turns[len(turns)*3/4].PerUnit(), Memory: m.Memory, Size: m.Size, Units: m.Units}
 	// The turn with the median CPU time may have any latency, so latencies have medians of their own.
 	median := func(of func(Sample) time.Duration) time.Duration {
 		return of(slices.SortedFunc(slices.Values(turns), func(x, y Sample) int { return cmp.Compare(of(x), of(y)) })[len(turns)/2])

@@ -23,7 +23,7 @@ func TestParseWrk(t *testing.T) {
   Non-2xx or 3xx responses: 4
 Requests/sec:  93000.00
 `
-	want := Sample{Units: 186000, Failed: 17, Took: 2 * time.Second, P50: 610 * time.Microsecond, P99: 2360 * time.Microsecond}
+	want := Sample{Units: 186000, Failed: 17, Took: 2 * time.Second, P50: 610 * time.Microsecond, P99: 2360 * time.Microsecond, Size: 281}
 	got, err := parseWrk(out, false)
 	if diff := cmp.Diff(want, got); diff != "" || err != nil {
 		t.Errorf("%v, (-want +got):\n%s", err, diff)

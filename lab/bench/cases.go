@@ -137,6 +137,8 @@ func cases() []benchCase {
 		all,
 		contentCases(),
 		forwardAuthCases(),
+		bodyCases(),
+		jwtCases(),
 		sizedCases(),
 	)
 }

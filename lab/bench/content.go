@@ -13,11 +13,7 @@ import (
 
 // contentCases returns the cases in which the proxies do more than forward requests.
 func contentCases() []benchCase {
-	page := wrk{port: httpPort, path: contentPath, connections: 64}
 	return []benchCase{
-		{name: "http-gzip", unit: "requests", cores: 2, load: wrk{port: httpPort, path: contentPath, connections: 64, accept: "gzip"}, configure: compressed},
-		{name: "http-cache", unit: "requests", cores: 2, load: page, configure: cached},
-		{name: "http-files", unit: "requests", cores: 2, load: page, configure: fromDisk, only: withoutHAProxy},
 		{name: "http-fastcgi", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/page/index.php", connections: 64}, prepare: startPHP, configure: scripted, only: withoutHAProxy},
 		{name: "http-robots", unit: "requests", cores: 2, load: wrk{port: httpPort, path: "/small", connections: 64, agent: browser}, configure: refusingRobots},
 	}
@@ -81,32 +77,6 @@ func refusingRobots(*box) (s settings) {
 	for names := range slices.Chunk(robots(), 250) { // A word may have 4,096 bytes.
 		s.nginx.server += `    if ($http_user_agent ~* "` + strings.Join(names, "|") + `") { return 403; }` + "\n"
 	}
-	return s
-}
-
-// compressed compresses each response with gzip, to a similar size: HAProxy has one level only.
-func compressed(*box) (s settings) {
-	s.pharos.routes = "      - {name: page, path: /page, pool: p0, compress: {encodings: [gzip]}}\n"
-	s.haproxy.frontend = "  compression algo gzip\n  compression type text/plain\n"
-	s.nginx.server = "    gzip on; gzip_comp_level 6; gzip_types text/plain; gzip_proxied any;\n"
-	return s
-}
-
-// cached caches responses in memory or, in nginx, in files that stay there.
-func cached(b *box) (s settings) {
-	s.pharos.routes = "      - {name: page, path: /page, pool: p0, cache: {}}\n"
-	s.haproxy.sections = "cache c\n  total-max-size 64\n  max-age 600\n"
-	s.haproxy.backend = "  http-request cache-use c\n  http-response cache-store c\n"
-	s.nginx.http = fmt.Sprintf("  proxy_cache_path %s/cache keys_zone=c:10m;\n", b.dir)
-	s.nginx.server = "    proxy_cache c;\n"
-	return s
-}
-
-// fromDisk serves files of the proxy's own, without a server.
-func fromDisk(b *box) (s settings) {
-	s.pharos.routes = fmt.Sprintf("      - {name: page, path: /page, files: {root: %s/www/page}}\n", b.dir)
-	s.nginx.http = "  open_file_cache max=10;\n"
-	s.nginx.server = fmt.Sprintf("    location /page/ { root %s/www; }\n", b.dir)
 	return s
 }
 

@@ -77,7 +77,7 @@ func alternate(lanes []lane, d time.Duration) ([]Sample, error) {
 		ended[i] = end
 		go func() {
 			s, err := l.load(d)
-			samples[i].Units, samples[i].Failed, samples[i].Why = s.Units, s.Failed, s.Why
+			samples[i].Units, samples[i].Failed, samples[i].Why, samples[i].Size = s.Units, s.Failed, s.Why, s.Size
 			end <- err
 		}()
 	}

@@ -45,6 +45,7 @@ type wrk struct {
 
 var (
 	wrkTotal   = regexp.MustCompile(`(?m)^ +(\d+) requests in ([\d.]+\w+),`)
+	wrkRead    = regexp.MustCompile(`, ([\d.]+)([KMGT]?)B read`)
 	wrkP50     = regexp.MustCompile(`(?m)^ +50% +([\d.]+\w+)`)
 	wrkP99     = regexp.MustCompile(`(?m)^ +99% +([\d.]+\w+)`)
 	wrkErrors  = regexp.MustCompile(`(?m)^ +Socket errors: connect (\d+), read (\d+), write (\d+), timeout (\d+)`)
@@ -113,6 +114,11 @@ func parseWrk(out string, closes bool) (Sample, error) {
 	}
 	if s.Units == 0 {
 		return s, fmt.Errorf("no request was answered: %s", out)
+	}
+	if m := wrkRead.FindStringSubmatch(out); m != nil {
+		n, _ := strconv.ParseFloat(m[1], 64)
+		unit := map[string]float64{"": 1, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40}[m[2]]
+		s.Size = int64(n * unit / float64(s.Units))
 	}
 	return s, nil
 }

@@ -10,7 +10,7 @@ import (
 // Print writes the outcomes as a table, and below it the goals that Pharos has missed.
 func Print(out io.Writer, all []Outcome) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
-	_, _ = fmt.Fprintln(w, "CASE\tPROXY\tCPU\tQUARTILES\tPHAROS/PROXY\tGOAL\tRATE\tP50\tP99\tMEMORY\tFAILED")
+	_, _ = fmt.Fprintln(w, "CASE\tPROXY\tCPU\tQUARTILES\tPHAROS/PROXY\tGOAL\tRATE\tP50\tP99\tMEMORY\tRESPONSE\tFAILED")
 	for _, o := range all {
 		for _, r := range o.Results {
 			goal := ""
@@ -23,9 +23,9 @@ func Print(out io.Writer, all []Outcome) error {
 			} else if r.Ours > 0 {
 				ours = fmt.Sprintf("%.2f", r.Ours)
 			}
-			_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\n",
+			_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\n",
 				o.Case, r.Proxy, orDash(r.CPU > 0, "%.1f µs", float64(r.CPU)/1000), orDash(r.CPU > 0, "%.1f to %.1f", float64(r.Low)/1000, float64(r.High)/1000),
-				ours, goal, rate(o, r), millis(r.P50), millis(r.P99), orDash(r.Memory > 0, "%d B", r.Memory), r.Failed)
+				ours, goal, rate(o, r), millis(r.P50), millis(r.P99), orDash(r.Memory > 0, "%d B", r.Memory), orDash(r.Size > 0, "%d B", r.Size), r.Failed)
 		}
 	}
 	if err := w.Flush(); err != nil {
