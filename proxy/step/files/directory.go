@@ -14,7 +14,7 @@ import (
 )
 
 // Directory is a [Store] of the files below a directory of this node. Neither a name nor a symbolic
-// link can lead out of the directory. The directory is opened for each request, so that a symbolic
+// link can lead out of the directory. Its path is resolved for each request, so that a symbolic
 // link to it can be changed to another release. It has only the files that the user nobody can read,
 // and none of the node's data directory.
 type Directory string
@@ -23,6 +23,9 @@ var errRoot = errors.New("the directory with the files cannot be opened")
 
 // Open implements [Store].
 func (d Directory) Open(name string) (*File, error) {
+	if shared := openFiles.get(cacheKey{d, name}); shared != nil {
+		return shared, nil
+	}
 	var f *os.File
 	var info fs.FileInfo
 	err := d.enter(func(root *os.Root) (err error) {
@@ -45,14 +48,19 @@ func (d Directory) Open(name string) (*File, error) {
 	}
 	budget.Descriptors.AddFiles(1)
 	modified, tag := validators(f, info, time.Now())
-	return &File{
+	opened := &File{
 		Directory: info.IsDir(), Size: info.Size(), Modified: modified, Tag: tag,
 		Data: f, Close: func() {
 			if !errors.Is(f.Close(), fs.ErrClosed) {
 				budget.Descriptors.AddFiles(-1)
 			}
 		},
-	}, nil
+	}
+	if info.IsDir() || info.Size() <= inMemory {
+		return opened, nil
+	}
+	opened.whole = headOf(opened, typeOf(name, ""), 0, nil).fields()
+	return openFiles.share(cacheKey{d, name}, opened, info), nil
 }
 
 // enter calls work with the open directory, as the user nobody.

@@ -20,8 +20,13 @@ import (
 // opening bounds how many requests wait for a disk at a time, since each takes a thread.
 var opening = make(chan struct{}, 64)
 
-// inMemory is how many bytes of a file are read when it is opened.
-const inMemory = 64 << 10
+const (
+	// inMemory is the size of the largest file or range that is read whole when it is opened.
+	inMemory = 64 << 10
+	// firstPiece is how much is read of a longer one, so that an unreadable file gets an error status. The rest can be sent
+	// without a copy.
+	firstPiece = 1 << 10
+)
 
 // find opens the file, and returns the function that gives the step's result.
 func (s *Step) find(ctx context.Context, q *fileRequest) (answer func(step.Request) step.Result) {

@@ -123,7 +123,11 @@ func (s *Step) respond(q *fileRequest, f *File, name string, coding compress.Cod
 		return step.Result{Content: c}
 	}
 	c.File = io.NewSectionReader(f.Data, from, c.Length)
-	c.Body = make([]byte, min(c.Length, inMemory))
+	size := c.Length
+	if size > inMemory {
+		size = firstPiece
+	}
+	c.Body = make([]byte, size)
 	if _, err := c.File.ReadAt(c.Body, 0); err != nil && !errors.Is(err, io.EOF) {
 		f.close()
 		return step.Result{Refusal: refusal(err)}

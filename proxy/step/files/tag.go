@@ -71,13 +71,17 @@ type fileVersion struct {
 	changed       syscall.Timespec
 }
 
+func versionOf(info fs.FileInfo) fileVersion {
+	stat := info.Sys().(*syscall.Stat_t)
+	return fileVersion{stat.Dev, stat.Ino, stat.Size, stat.Ctim}
+}
+
 func (c *hashCache) tag(f *os.File, info fs.FileInfo, now time.Time) string {
 	contents := io.NewSectionReader(f, 0, info.Size())
 	if info.Size() <= inMemory {
 		return contentTag(contents)
 	}
-	stat := info.Sys().(*syscall.Stat_t)
-	version := fileVersion{stat.Dev, stat.Ino, stat.Size, stat.Ctim}
+	version := versionOf(info)
 	c.mu.Lock()
 	if now.After(c.until) || len(c.tags) >= maxHashes {
 		clear(c.tags)
