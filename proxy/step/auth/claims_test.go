@@ -96,14 +96,16 @@ func TestClaimsBecomeHeaderFields(t *testing.T) {
 		{"role", `{"role": " admin"}`, removed},
 		{"role", `{"role": ["guest,admin"]}`, removed},
 	} {
-		var claims claimSet
-		if err := json.Unmarshal([]byte(tt.json), &claims); err != nil {
+		var claims map[string]any
+		d := json.NewDecoder(strings.NewReader(tt.json))
+		d.UseNumber()
+		if err := d.Decode(&claims); err != nil {
 			t.Fatal(err)
 		}
-		claims.values["sub"], claims.values["exp"] = "alice", time.Now().Add(time.Hour).Unix()
+		claims["sub"], claims["exp"] = "alice", time.Now().Add(time.Hour).Unix()
 		j := NewJWT(config.JWTAuth{Secrets: secrets(secret), Claim: "sub", ClaimHeaders: map[string]string{"X-Claim": tt.claim}}, "X-User")
-		r := request{authorization: token(t, "", jose.HS256, secret, claims.values)}
-		j.Request(r).Wait(t.Context())
+		r := request{authorization: token(t, "", jose.HS256, secret, claims)}
+		j.Request(r)
 		edits, got := j.Request(r).RequestEdits, "" // The second request gets what the step has remembered.
 		if slices.Contains(edits.Remove, "X-Claim") {
 			got = removed

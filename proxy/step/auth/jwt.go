@@ -3,9 +3,9 @@ package auth
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -67,31 +67,41 @@ func (j *JWT) Request(r step.Request) step.Result {
 		return tokenRepeated.result()
 	}
 	token := j.tokenOf(r)
-	if token == "" {
+	if len(token) == 0 {
 		return tokenMissing.result()
 	}
-	c := proven.of("", token, "")
+	c := credentials(sha256.Sum256(token)) // Unlike a password, a token cannot be guessed from its hash.
 	j.mu.Lock()
 	who, known := j.proven[c]
 	j.mu.Unlock()
 	if known && time.Now().Before(who.until) {
 		return who.result()
 	}
-	return await(func(ctx context.Context) step.Result { return j.check(ctx, token, c) })
+	text := string(token)
+	if len(j.Secrets) > 0 && len(token) <= maxOnLoop {
+		return j.check(text, c, func(work func()) bool { work(); return true })
+	}
+	return await(func(ctx context.Context) step.Result {
+		return j.check(text, c, func(work func()) bool { return withCPU(ctx, work) })
+	})
 }
 
-// tokenOf returns the token of a request, or "". It looks in only one place.
-func (j *JWT) tokenOf(r step.Request) string {
+// maxOnLoop is the length of the longest token whose HMAC is verified on the event loop. That takes less time than the way
+// to another thread and back.
+const maxOnLoop = 4 << 10
+
+// tokenOf returns a view of the token of a request, if it has one. It looks in only one place.
+func (j *JWT) tokenOf(r step.Request) []byte {
 	if j.Cookie != "" {
 		value, _ := r.Cookie(j.Cookie)
-		return string(value)
+		return value
 	}
 	const scheme = "bearer "
 	value, _ := r.Header("authorization")
 	if len(value) <= len(scheme) || !http1.EqualFold(value[:len(scheme)], scheme) {
-		return ""
+		return nil
 	}
-	return strings.Trim(string(value[len(scheme):]), " ")
+	return bytes.Trim(value[len(scheme):], " ")
 }
 
 // places counts the cookies or the header fields in which a token could be.
@@ -113,13 +123,13 @@ func (j *JWT) places(fields []http1.Field) (n int) {
 
 func (who identity) result() step.Result { return step.Result{User: who.user, RequestEdits: who.edits} }
 
-// check verifies a token that is not cached.
-func (j *JWT) check(ctx context.Context, token string, c credentials) step.Result {
+// check verifies a token that is not cached. run calls the work that needs CPU time, or reports false.
+func (j *JWT) check(token string, c credentials, run func(work func()) bool) step.Result {
 	algorithms := withPublicKeys
 	if len(j.Secrets) > 0 {
 		algorithms = withSecrets
 	}
-	parsed, err := jwt.ParseSigned(token, algorithms)
+	parsed, err := jose.ParseSignedCompact(token, algorithms)
 	if err != nil {
 		return tokenErrorOf(err).result()
 	}
@@ -130,11 +140,11 @@ func (j *JWT) check(ctx context.Context, token string, c credentials) step.Resul
 	var who identity
 	var why tokenError
 	verify := func() { who, why = j.verify(parsed, keys) }
-	done := withCPU(ctx, verify)
+	done := run(verify)
 	// The issuer may have a new key, with a new ID, with the ID of an old one, or with none.
 	if done && j.Keys != "" && (why == unknownKey || why == wrongAlgorithm || why == wrongSignature) {
 		if keys = j.keys.newerThan(fetched); keys != nil {
-			done = withCPU(ctx, verify)
+			done = run(verify)
 		}
 	}
 	switch {
@@ -156,8 +166,8 @@ func (j *JWT) candidates() (keys []jose.JSONWebKey, fetched time.Time, err error
 }
 
 // verify returns the user of a token that one of the keys has signed. Configured keys have no IDs, so all of them are tried.
-func (j *JWT) verify(token *jwt.JSONWebToken, keys []jose.JSONWebKey) (identity, tokenError) {
-	header, why := &token.Headers[0], unknownKey
+func (j *JWT) verify(token *jose.JSONWebSignature, keys []jose.JSONWebKey) (identity, tokenError) {
+	header, why := &token.Signatures[0].Header, unknownKey
 	for _, key := range keys {
 		switch {
 		case j.Keys != "" && header.KeyID != "" && key.KeyID != header.KeyID:
@@ -165,25 +175,24 @@ func (j *JWT) verify(token *jwt.JSONWebToken, keys []jose.JSONWebKey) (identity,
 			if why == unknownKey {
 				why = wrongAlgorithm
 			}
-		case token.Claims(key) != nil: // Without a destination, this only checks the signature.
-			why = wrongSignature
 		default:
-			return j.identify(token)
+			if payload, err := token.Verify(key); err == nil {
+				return j.identify(payload)
+			}
+			why = wrongSignature
 		}
 	}
 	return identity{}, why
 }
 
 // identify checks the claims of a token whose signature has been verified, and returns its user.
-func (j *JWT) identify(token *jwt.JSONWebToken) (identity, tokenError) {
-	var claims struct {
-		jwt.Claims
-		// These hide the fields of Claims that must be strings, since some issuers write numbers.
-		Subject any `json:"sub"`
-		ID      any `json:"jti"`
-	}
+func (j *JWT) identify(payload []byte) (identity, tokenError) {
 	var all claimSet
-	if token.UnsafeClaimsWithoutVerification(&claims, &all) != nil {
+	if all.UnmarshalJSON(payload) != nil {
+		return identity{}, tokenMalformed
+	}
+	claims, err := all.registered()
+	if err != nil {
 		return identity{}, tokenMalformed
 	}
 	now := time.Now()
