@@ -32,7 +32,7 @@ const (
 	// pieceOfFile is how much of a file is read at a time.
 	pieceOfFile = 128 << 10
 	// sendFrom is the least number of remaining bytes for which sendfile(2) is used.
-	sendFrom = 256 << 10
+	sendFrom = 32 << 10
 	// sendAtOnce limits the bytes that are sent before other files have their turn.
 	sendAtOnce = 4 << 20
 	// wakingPiece is sent through the engine when sendfile(2) has filled the socket. The engine then reports when
