@@ -135,6 +135,30 @@ func (c Config) Unforwardable(listener string) []string {
 	return all
 }
 
+// LostInKernel returns what a TCP or UDP listener loses if the kernel forwards it by NAT, although no setting is refused. It
+// returns nil if the kernel cannot forward the listener.
+func (c Config) LostInKernel(l Listener) []string {
+	j := slices.IndexFunc(c.Pools, func(p Pool) bool { return p.Name == l.Pool })
+	if j < 0 || len(c.Unforwardable(l.Name)) > 0 {
+		return nil
+	}
+	p, lost := c.Pools[j], []string{"retries and timeouts of connects"}
+	if l.Protocol == ProtocolUDP {
+		lost[0] = "retries after ICMP errors"
+	}
+	lost = append(lost, "counts of server errors")
+	if p.Balance == "" || p.Balance == BalanceRoundRobin {
+		lost = append(lost, "exact round robin")
+	}
+	if p.SlowStart == nil || *p.SlowStart > 0 {
+		lost = append(lost, "slow start")
+	}
+	if p.Hash.Bound > 0 {
+		lost = append(lost, "hash.bound")
+	}
+	return lost
+}
+
 // obstacles returns the settings of a listener and its pool that need more than forwarding
 // packets, each as an error of its field.
 func (c Config) obstacles(i int) diag.FieldErrors {

@@ -16,7 +16,7 @@ func certificates() []*pharosv1.CertificateStatus {
 	return []*pharosv1.CertificateStatus{
 		{Name: "api", Source: "acme", Names: []string{"api.example.com"}, Ends: ends, Renews: timestamppb.New(dawn.AsTime().Add(60 * 24 * time.Hour))},
 		{Name: "new", Source: "acme", Names: []string{"new.example.com"}, Trouble: "the CA says: no such name (dns); the next attempt is at 2026-11-24T09:00:00Z; to retry now, run \"pharos certificate renew new\""},
-		{Name: "own", Source: "document", Names: []string{"a.example.com", "*.b.example.com"}, Ends: ends},
+		{Name: "own", Source: "document", Names: []string{"a.example.com", "*.b.example.com"}, Ends: ends, RsaOnlyNames: []string{"a.example.com"}},
 	}
 }
 

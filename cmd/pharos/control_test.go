@@ -113,6 +113,7 @@ func (c *control) Status(context.Context, *pharosv1.StatusRequest) (*pharosv1.St
 				{Name: "http", Protocol: "http", Addresses: []string{"198.51.100.1:80"}, Accepting: true, Connections: 12, Accepted: 100, Requests: 900, Failed: 1, Dataplane: "user"},
 				{Name: "dns", Protocol: "udp", Addresses: []string{"198.51.100.1:53"}, Accepting: true, Connections: 3, Accepted: 5, Requests: 2, Dataplane: "kernel (nat)"},
 				{Name: "mail", Protocol: "tcp", Addresses: []string{"198.51.100.1:25"}, Accepting: true, Dataplane: "user", DataplaneReason: "pools[2].tls needs the user-space proxy to encrypt"},
+				{Name: "redis", Protocol: "tcp", Addresses: []string{"198.51.100.1:6379"}, Accepting: true, Dataplane: "user", KernelGivesUp: []string{"retries and timeouts of connects", "slow start"}},
 			},
 			Pools: []*pharosv1.PoolStatus{{Name: "app", Healthy: 1, Servers: []*pharosv1.ServerStatus{
 				{Name: "b1", Address: "10.0.21.2:8080", Weight: 3, Healthy: true, InFlight: 3, Connections: 50, LastCheck: dawn, LastReason: "200 OK", Id: "8b1e", State: "HEALTHY"},

@@ -47,15 +47,16 @@ func describeCertificates(c config.Config, have map[string]fsm.ACMECertificate, 
 	for i := range known {
 		places[known[i].Name] = i
 	}
+	rsaOnly := rsaOnlyNames(c, known, time.Now())
 	for _, cert := range c.Certificates {
-		one := &pharosv1.CertificateStatus{Name: cert.Name, Source: sourceDocument}
+		one := &pharosv1.CertificateStatus{Name: cert.Name, Source: sourceDocument, RsaOnlyNames: rsaOnly[cert.Name]}
 		if at, is := places[cert.Name]; is {
 			one.Ends, one.Names = timestamppb.New(known[at].NotAfter), known[at].Names
 		}
 		if cert.Files != nil {
 			one.Source = sourceFiles
 			if cert.Files.Directory != "" {
-				all = append(all, fromDirectory(cert.Name, known)...)
+				all = append(all, fromDirectory(cert.Name, known, rsaOnly)...)
 				continue
 			}
 		}
@@ -69,14 +70,53 @@ func describeCertificates(c config.Config, have map[string]fsm.ACMECertificate, 
 
 // fromDirectory returns the state of all certificates of a directory. The first has the name that the directory has
 // in the configuration, and the others that of their file, too.
-func fromDirectory(name string, known []proxy.CertificateStatus) (all []*pharosv1.CertificateStatus) {
+func fromDirectory(name string, known []proxy.CertificateStatus, rsaOnly map[string][]string) (all []*pharosv1.CertificateStatus) {
 	for _, k := range known {
 		if k.Name == name || strings.HasPrefix(k.Name, name+"/") {
 			text := strings.ToValidUTF8(k.Name, "\uFFFD") // files may have any name, and no message can
-			all = append(all, &pharosv1.CertificateStatus{Name: text, Source: sourceFiles, Names: k.Names, Ends: timestamppb.New(k.NotAfter)})
+			all = append(all, &pharosv1.CertificateStatus{Name: text, Source: sourceFiles, Names: k.Names, Ends: timestamppb.New(k.NotAfter), RsaOnlyNames: rsaOnly[k.Name]})
 		}
 	}
 	return all
+}
+
+// rsaOnlyNames returns, by certificate, the names for which a listener has RSA certificates, but no other one that is still valid.
+func rsaOnlyNames(c config.Config, known []proxy.CertificateStatus, now time.Time) map[string][]string {
+	if !slices.ContainsFunc(known, func(k proxy.CertificateStatus) bool { return k.RSA }) {
+		return nil
+	}
+	configured := map[string][]proxy.CertificateStatus{} // A directory has several.
+	for _, k := range known {
+		name, _, _ := strings.Cut(k.Name, "/")
+		configured[name] = append(configured[name], k)
+	}
+	out := map[string][]string{}
+	for _, l := range c.Listeners {
+		if l.TLS == nil {
+			continue
+		}
+		var rsa []proxy.CertificateStatus
+		covered := map[string]bool{}
+		for _, certificate := range l.TLS.Certificates {
+			for _, k := range configured[certificate] {
+				if k.RSA {
+					rsa = append(rsa, k)
+				} else if k.NotAfter.After(now) {
+					for _, name := range k.Names {
+						covered[name] = true
+					}
+				}
+			}
+		}
+		for _, k := range rsa {
+			for _, name := range k.Names {
+				if _, domain, _ := strings.Cut(name, "."); !covered[name] && !covered["*."+domain] && !slices.Contains(out[k.Name], name) {
+					out[k.Name] = append(out[k.Name], name)
+				}
+			}
+		}
+	}
+	return out
 }
 
 func describeOrder(one *pharosv1.CertificateStatus, c config.Config, a config.ACME, have fsm.ACMECertificate, unserved func([]string) string) {

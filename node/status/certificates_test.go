@@ -59,3 +59,43 @@ func TestTheStatusHasCertificatesWhateverTheirFilesAreCalled(t *testing.T) {
 		t.Errorf("%v: %v", all, err)
 	}
 }
+
+func TestNamesThatHaveOnlyRSAArePointedOut(t *testing.T) {
+	later := time.Now().Add(time.Hour)
+	known := []proxy.CertificateStatus{
+		{Name: "old", Names: []string{"a.example", "b.example", "*.c.example"}, NotAfter: later, RSA: true},
+		{Name: "exact", Names: []string{"a.example", "www.c.example"}, NotAfter: later},
+		{Name: "wild", Names: []string{"*.example"}, NotAfter: later},
+		{Name: "expired", Names: []string{"a.example"}},
+		{Name: "sites", Names: []string{"*.c.example"}, NotAfter: later},
+		{Name: "sites/d.pem", Names: []string{"d.example"}, NotAfter: later, RSA: true},
+	}
+	for _, tt := range []struct {
+		name      string
+		listeners []string // the certificates of each
+		want      string
+	}{
+		{"no listener uses them", nil, ""},
+		{"only ECDSA", []string{"exact wild"}, ""},
+		{"only RSA", []string{"old", "old"}, "old: a.example b.example *.c.example;"},
+		{"ECDSA for one name", []string{"old exact"}, "old: b.example *.c.example;"},
+		{"a wildcard covers one label", []string{"old wild"}, "old: *.c.example;"},
+		{"ECDSA has expired", []string{"old expired"}, "old: a.example b.example *.c.example;"},
+		{"ECDSA on another listener", []string{"old", "exact"}, "old: a.example b.example *.c.example;"},
+		{"a directory", []string{"old sites"}, "old: a.example b.example;sites/d.pem: d.example;"},
+	} {
+		c := config.Config{Certificates: []config.Certificate{{Name: "old"}, {Name: "exact"}, {Name: "sites", Files: &config.CertificateFiles{Directory: "/etc/ssl/sites"}}}}
+		for _, names := range tt.listeners {
+			c.Listeners = append(c.Listeners, config.Listener{TLS: &config.ListenerTLS{Certificates: strings.Fields(names)}})
+		}
+		got := ""
+		for _, one := range describeCertificates(c, nil, known, nil) {
+			if len(one.RsaOnlyNames) > 0 {
+				got += one.Name + ": " + strings.Join(one.RsaOnlyNames, " ") + ";"
+			}
+		}
+		if got != tt.want {
+			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}

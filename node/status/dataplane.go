@@ -29,6 +29,19 @@ func withDataplanes(out *pharosv1.NodeStatusResponse, c config.Config, fs forwar
 	return out
 }
 
+// withKernelCandidates says of each listener that could have dataplane auto what it would lose. Each would lose something, which
+// is why auto is not the default.
+func withKernelCandidates(out *pharosv1.NodeStatusResponse, c config.Config) {
+	for _, s := range out.Listeners {
+		if s.Protocol != string(config.ProtocolTCP) && s.Protocol != string(config.ProtocolUDP) {
+			continue
+		}
+		if i := slices.IndexFunc(c.Listeners, func(l config.Listener) bool { return l.Name == s.Name }); i >= 0 && !c.Listeners[i].InKernel() {
+			s.KernelGivesUp = c.LostInKernel(c.Listeners[i])
+		}
+	}
+}
+
 // dataplane returns whether the proxy or the kernel serves a listener now, with the mode of
 // forwarding. If the kernel was asked to serve it and does not, or cannot reach some of its servers, reason says why.
 func dataplane(c config.Config, l config.Listener, accepting bool, fs forward.Status) (who, reason string) {

@@ -3,8 +3,11 @@ package status
 import (
 	"fmt"
 	"net/netip"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/node/nodetest"
 	"github.com/pharos-lb/pharos/node/plan"
@@ -46,5 +49,33 @@ func TestStatusNamesAListenerForWhichTheKernelHasNoRoom(t *testing.T) {
 	}
 	if who, why := dataplane(c, c.Listeners[256], true, forward.Status{Services: []forward.ServiceStatus{{Name: "0"}}}); who != "user" || why != "the kernel has no room for more listeners or servers" {
 		t.Errorf("a listener without room: %s, %s", who, why)
+	}
+}
+
+func TestStatusSaysWhichListenersCouldUseTheKernel(t *testing.T) {
+	c := config.Config{
+		Pools: []config.Pool{{Name: "app"}, {Name: "hashed", Balance: config.BalanceSourceHash, SlowStart: new(time.Duration(0))}, {Name: "watched", MaxFails: 1}},
+		Listeners: []config.Listener{
+			{Name: "plain", Protocol: config.ProtocolTCP, Pool: "app"},
+			{Name: "dns", Protocol: config.ProtocolUDP, Pool: "hashed"},
+			{Name: "logged", Protocol: config.ProtocolTCP, Pool: "app", AccessLog: new(true)},
+			{Name: "passive", Protocol: config.ProtocolTCP, Pool: "watched"},
+			{Name: "already", Protocol: config.ProtocolTCP, Pool: "app", Dataplane: config.DataplaneAuto},
+			{Name: "web", Protocol: config.ProtocolHTTP, Pool: "app"},
+		},
+	}
+	want := map[string]string{
+		"plain": "retries and timeouts of connects, counts of server errors, exact round robin, slow start",
+		"dns":   "retries after ICMP errors, counts of server errors",
+	}
+	out := &pharosv1.NodeStatusResponse{}
+	for _, l := range c.Listeners {
+		out.Listeners = append(out.Listeners, &pharosv1.ListenerStatus{Name: l.Name, Protocol: string(l.Protocol)})
+	}
+	withKernelCandidates(out, c)
+	for _, l := range out.Listeners {
+		if got := strings.Join(l.KernelGivesUp, ", "); got != want[l.Name] {
+			t.Errorf("%s would give up %q, want %q", l.Name, got, want[l.Name])
+		}
 	}
 }

@@ -67,6 +67,7 @@ func (r *Reporter) Status(context.Context) *pharosv1.NodeStatusResponse {
 	out := r.statusWith(v, r.reported(older))
 	out.OldProcessConnections = int64(older.Connections)
 	out.Certificates = describeCertificates(v.Config, v.Desired.ACME, r.Proxy.Certificates(), r.Unserved)
+	withKernelCandidates(out, v.Config)
 	return withNames(out, v.Config, discovery.SourcesOf(r.Names, v.Desired.Rows, r.Store.State().Follow))
 }
 

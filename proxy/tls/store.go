@@ -2,6 +2,7 @@ package tls
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"slices"
 	"strings"
@@ -126,6 +127,7 @@ type End struct {
 	Names    []string      // the server names it is served for
 	NotAfter time.Time     // the earliest expiry in its chain
 	Notice   time.Duration // The warnings begin this long before NotAfter.
+	RSA      bool          // Its key is an RSA key.
 }
 
 // ends returns the expiry dates of all certificates that clients can trust, sorted by name.
@@ -134,7 +136,7 @@ func ends(entries map[string]*entry) []End {
 	for _, one := range entries {
 		for _, e := range append([]*entry{one}, one.others...) {
 			if e.expected == nil {
-				list = append(list, End{e.name, e.names, e.notAfter, e.notice()})
+				list = append(list, End{e.name, e.names, e.notAfter, e.notice(), e.plain.Leaf.PublicKeyAlgorithm == x509.RSA})
 			}
 		}
 	}

@@ -3628,11 +3628,12 @@ func (x *NodeStatusResponse) GetLeaving() bool {
 type CertificateStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Source        string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`   // document, acme, or files
-	Names         []string               `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`     // that it is for
-	Ends          *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=ends,proto3" json:"ends,omitempty"`       // absent: there is none yet
-	Renews        *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=renews,proto3" json:"renews,omitempty"`   // when the cluster orders the next one; absent: now, or never
-	Trouble       string                 `protobuf:"bytes,6,opt,name=trouble,proto3" json:"trouble,omitempty"` // why there is none yet, or why the last order has failed; empty: nothing is wrong
+	Source        string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`                                   // document, acme, or files
+	Names         []string               `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`                                     // that it is for
+	Ends          *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=ends,proto3" json:"ends,omitempty"`                                       // absent: there is none yet
+	Renews        *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=renews,proto3" json:"renews,omitempty"`                                   // when the cluster orders the next one; absent: now, or never
+	Trouble       string                 `protobuf:"bytes,6,opt,name=trouble,proto3" json:"trouble,omitempty"`                                 // why there is none yet, or why the last order has failed; empty: nothing is wrong
+	RsaOnlyNames  []string               `protobuf:"bytes,7,rep,name=rsa_only_names,json=rsaOnlyNames,proto3" json:"rsa_only_names,omitempty"` // those of its names for which a listener has only RSA certificates, whose handshakes cost more
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3707,6 +3708,13 @@ func (x *CertificateStatus) GetTrouble() string {
 		return x.Trouble
 	}
 	return ""
+}
+
+func (x *CertificateStatus) GetRsaOnlyNames() []string {
+	if x != nil {
+		return x.RsaOnlyNames
+	}
+	return nil
 }
 
 type ListCertificatesRequest struct {
@@ -5127,6 +5135,7 @@ type ListenerStatus struct {
 	Failed          uint64                 `protobuf:"varint,8,opt,name=failed,proto3" json:"failed,omitempty"`
 	Dataplane       string                 `protobuf:"bytes,9,opt,name=dataplane,proto3" json:"dataplane,omitempty"`                                     // the dataplane in use: user, "kernel (nat)" or another mode, or none
 	DataplaneReason string                 `protobuf:"bytes,10,opt,name=dataplane_reason,json=dataplaneReason,proto3" json:"dataplane_reason,omitempty"` // why it is not the kernel where that was asked for, or which servers the kernel cannot reach
+	KernelGivesUp   []string               `protobuf:"bytes,11,rep,name=kernel_gives_up,json=kernelGivesUp,proto3" json:"kernel_gives_up,omitempty"`     // what the listener would lose with dataplane auto; empty: it has that already, or its settings need the process
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -5229,6 +5238,13 @@ func (x *ListenerStatus) GetDataplaneReason() string {
 		return x.DataplaneReason
 	}
 	return ""
+}
+
+func (x *ListenerStatus) GetKernelGivesUp() []string {
+	if x != nil {
+		return x.KernelGivesUp
+	}
+	return nil
 }
 
 type PoolStatus struct {
@@ -13476,14 +13492,15 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x0eauthority_ends\x18\x13 \x01(\v2\x1a.google.protobuf.TimestampR\rauthorityEnds\x12@\n" +
 	"\fcertificates\x18\x14 \x03(\v2\x1c.pharos.v1.CertificateStatusR\fcertificates\x126\n" +
 	"\x17old_process_connections\x18\x15 \x01(\x03R\x15oldProcessConnections\x12\x18\n" +
-	"\aleaving\x18\x16 \x01(\bR\aleaving\"\xd3\x01\n" +
+	"\aleaving\x18\x16 \x01(\bR\aleaving\"\xf9\x01\n" +
 	"\x11CertificateStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x14\n" +
 	"\x05names\x18\x03 \x03(\tR\x05names\x12.\n" +
 	"\x04ends\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04ends\x122\n" +
 	"\x06renews\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x06renews\x12\x18\n" +
-	"\atrouble\x18\x06 \x01(\tR\atrouble\"\x19\n" +
+	"\atrouble\x18\x06 \x01(\tR\atrouble\x12$\n" +
+	"\x0ersa_only_names\x18\a \x03(\tR\frsaOnlyNames\"\x19\n" +
 	"\x17ListCertificatesRequest\"\\\n" +
 	"\x18ListCertificatesResponse\x12@\n" +
 	"\fcertificates\x18\x01 \x03(\v2\x1c.pharos.v1.CertificateStatusR\fcertificates\"-\n" +
@@ -13603,7 +13620,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1c\n" +
 	"\tneighbors\x18\x03 \x03(\rR\tneighbors\x12\x1c\n" +
 	"\tannounced\x18\x04 \x03(\bR\tannounced\x12\x18\n" +
-	"\areasons\x18\x05 \x03(\rR\areasons\"\xb7\x02\n" +
+	"\areasons\x18\x05 \x03(\rR\areasons\"\xdf\x02\n" +
 	"\x0eListenerStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bprotocol\x18\x02 \x01(\tR\bprotocol\x12\x1c\n" +
@@ -13615,7 +13632,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x06failed\x18\b \x01(\x04R\x06failed\x12\x1c\n" +
 	"\tdataplane\x18\t \x01(\tR\tdataplane\x12)\n" +
 	"\x10dataplane_reason\x18\n" +
-	" \x01(\tR\x0fdataplaneReason\"m\n" +
+	" \x01(\tR\x0fdataplaneReason\x12&\n" +
+	"\x0fkernel_gives_up\x18\v \x03(\tR\rkernelGivesUp\"m\n" +
 	"\n" +
 	"PoolStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +

@@ -76,6 +76,8 @@ type Listener struct {
 	// kernel although the configuration asks for it, or which servers the kernel cannot reach.
 	Dataplane       string `json:"dataplane,omitempty"`
 	DataplaneReason string `json:"dataplane_reason,omitempty"`
+	// KernelGivesUp is what the listener would lose with dataplane auto. It is empty unless the listener could use that.
+	KernelGivesUp []string `json:"kernel_gives_up,omitempty"`
 }
 
 // Server has the state and counters of a server, as one node sees it.
@@ -154,7 +156,7 @@ func listenerOf(l *pharosv1.ListenerStatus) Listener {
 	return Listener{
 		Name: l.GetName(), Protocol: l.GetProtocol(), Addresses: l.GetAddresses(), Accepting: l.GetAccepting(),
 		Connections: l.GetConnections(), Accepted: l.GetAccepted(), Requests: l.GetRequests(), Failed: l.GetFailed(),
-		Dataplane: l.GetDataplane(), DataplaneReason: l.GetDataplaneReason(),
+		Dataplane: l.GetDataplane(), DataplaneReason: l.GetDataplaneReason(), KernelGivesUp: l.GetKernelGivesUp(),
 	}
 }
 

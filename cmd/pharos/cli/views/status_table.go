@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -81,6 +83,7 @@ func (v Status) Table(w io.Writer) {
 		cli.Row(w, l.Name, l.Protocol, cli.List(l.Addresses), cli.YesNo(l.Accepting), l.Connections, l.Accepted, l.Requests, l.Failed, l.dataplane())
 	}
 	fmt.Fprintln(w)
+	kernelTable(w, v.Listeners)
 	cli.Row(w, "POOL/SERVER", "ADDRESS", "STATE", "WEIGHT", cli.Wide("BACKUP"), "IN FLIGHT", cli.Wide("CONNECTIONS"), "LAST CHECK")
 	for _, p := range v.Pools {
 		for _, s := range p.Servers {
@@ -134,6 +137,24 @@ func firstReason(v VIP) string {
 	default:
 		return fmt.Sprintf("%s (and %d more)", v.Reasons[0].Message, n-1)
 	}
+}
+
+// kernelTable writes which listeners the kernel could forward, with one row for all that would lose the same.
+func kernelTable(w io.Writer, all []Listener) {
+	names := map[string][]string{}
+	for _, l := range all {
+		if lost := strings.Join(l.KernelGivesUp, ", "); lost != "" {
+			names[lost] = append(names[lost], l.Name)
+		}
+	}
+	if len(names) == 0 {
+		return
+	}
+	cli.Row(w, "CHEAPER WITH DATAPLANE AUTO", "WOULD GIVE UP")
+	for _, lost := range slices.Sorted(maps.Keys(names)) {
+		cli.Row(w, cli.List(names[lost]), lost)
+	}
+	fmt.Fprintln(w)
 }
 
 // dataplane returns what forwards the traffic of a listener. If the configuration asks for the kernel,
