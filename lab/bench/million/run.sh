@@ -4,6 +4,7 @@
 # memory and ratios, but not times.
 #
 # KERNEL is that machine's vmlinuz; default: the newer one of "make test-kernels". MEMORY is its size in MB. VM=1 forces it.
+# KVM=1 uses KVM instead of emulation. That is not automatic, since a nested machine may have /dev/kvm and yet hang with it.
 set -euo pipefail
 bin=$(realpath "${1:?usage: run.sh DIR COUNT [FLAG...]}") count=${2:?usage: run.sh DIR COUNT [FLAG...]}
 shift 2
@@ -42,7 +43,7 @@ chmod +x "$root/init"
 (cd "$root" && find . | cpio -o -H newc --quiet) >"$work/initrd"
 # lab/kernels/test.sh has the reasons for the emulated CPU's flags.
 machine=(-accel tcg,thread=multi -cpu max,-erms,-fsrm,-la57)
-[ ! -w /dev/kvm ] || machine=(-accel kvm -cpu host)
+[ -z "${KVM:-}" ] || machine=(-accel kvm -cpu host)
 qemu-system-x86_64 "${machine[@]}" -m "${MEMORY:-$((1500 + count / 55))}" -smp "$(nproc)" -nographic -no-reboot -net none \
 	-kernel "$kernel" -initrd "$work/initrd" \
 	-append "console=ttyS0 quiet no_timer_check norandmaps mitigations=off panic=-1 rdinit=/init" </dev/null | tee "$work/log"
