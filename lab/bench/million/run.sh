@@ -41,8 +41,8 @@ reboot -f
 INIT
 chmod +x "$root/init"
 (cd "$root" && find . | cpio -o -H newc --quiet) >"$work/initrd"
-# lab/kernels/test.sh has the reasons for the emulated CPU's flags.
-machine=(-accel tcg,thread=multi -cpu max,-erms,-fsrm,-la57)
+# lab/kernels/test.sh has the reasons for the emulated CPU's flags. With CX16, Linux 6.12 can crash under QEMU 7.2.
+machine=(-accel tcg,thread=multi -cpu max,-cx16,-erms,-fsrm,-la57)
 [ -z "${KVM:-}" ] || machine=(-accel kvm -cpu host)
 qemu-system-x86_64 "${machine[@]}" -m "${MEMORY:-$((1500 + count / 55))}" -smp "$(nproc)" -nographic -no-reboot -net none \
 	-kernel "$kernel" -initrd "$work/initrd" \
