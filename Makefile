@@ -64,14 +64,14 @@ fmt: ## format the code
 generate: deps-generate ## regenerate the API's code, the BPF programs and the references
 	@$(PLAIN) lab/presubmit/generate.sh
 
-bench: deps-lab deps-bench build build-bench bin/peers ## CPU time compared with HAProxy and nginx; CHECK=1 fails on a missed goal
-	@bin/pharos-bench proxy --peers $(CURDIR)/bin/peers $(if $(CHECK),--check)
-bench-failover: deps-lab deps-failover build build-bench ## failovers compared with keepalived and FRR; CHECK=1 as above
+bench: deps-lab deps-bench build build-bench bin/peers ## CPU time compared with HAProxy and nginx; CHECK=1 fails on a regression; RECORD=1 records the ratios
+	@bin/pharos-bench proxy --peers $(CURDIR)/bin/peers --interleave $(if $(CHECK),--check) $(if $(RECORD),--record lab/bench/goal/ratios.txt)
+bench-failover: deps-lab deps-failover build build-bench ## failovers compared with keepalived and FRR; CHECK=1 fails on a missed goal
 	@bin/pharos-bench failover $(if $(CHECK),--check)
 bench-idle: deps-lab deps-failover build build-bench ## an idle node compared with HAProxy, keepalived and BIRD; CHECK=1 as above
 	@bin/pharos-bench idle $(if $(CHECK),--check)
-bench-l4: deps-lab deps-failover build build-bench ## a forwarded connection compared with nftables and HAProxy; CHECK=1 as above
-	@bin/pharos-bench l4 $(if $(CHECK),--check)
+bench-l4: deps-lab deps-failover build build-bench ## a forwarded connection compared with nftables and HAProxy; CHECK=1 and RECORD=1 as for bench
+	@bin/pharos-bench l4 $(if $(CHECK),--check) $(if $(RECORD),--record lab/bench/goal/ratios.txt)
 profile: deps-lab deps-bench build-bench ## record the CPU profile that the compiler optimizes the binary for
 	@$(PLAIN) lab/bench/profile.sh
 

@@ -14,12 +14,13 @@ import (
 
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/lab/bench"
+	"github.com/pharos-lb/pharos/lab/bench/goal"
 )
 
 func newProxyCommand(pharos *string) *cobra.Command {
 	var (
 		o                   bench.Options
-		cases               string
+		cases, record       string
 		check, list, inside bool
 		output              format
 	)
@@ -28,10 +29,10 @@ func newProxyCommand(pharos *string) *cobra.Command {
 		Short: "Benchmark Pharos against HAProxy and nginx",
 		Long: `This benchmark gives Pharos, HAProxy and nginx the same load in turn, in an isolated network
 on this machine. It prints the CPU time that each uses per unit of work: the median,
-the interquartile range, and the ratio of Pharos to that proxy. Goals are checked
-against the better of HAProxy and nginx. It needs Debian's haproxy, nginx-light,
-libnginx-mod-stream, wrk and nghttp2-client.`,
-		Example: "  pharos-bench proxy\n  pharos-bench proxy --case '^http-small' --rounds 5 --check\n  pharos-bench proxy --beside ./pharos-before",
+the interquartile range, and the ratio of Pharos to that proxy. The ratio to the better
+peer has a goal and a recorded value, in lab/bench/goal/ratios.txt. It needs Debian's
+haproxy, nginx-light, libnginx-mod-stream, wrk and nghttp2-client.`,
+		Example: "  pharos-bench proxy\n  pharos-bench proxy --case '^http-small' --interleave --check\n  pharos-bench proxy --beside ./pharos-before",
 		Args:    cli.Args(0, 0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if list {
@@ -74,11 +75,16 @@ libnginx-mod-stream, wrk and nghttp2-client.`,
 			if err != nil {
 				return err
 			}
+			if record != "" {
+				if err := goal.Record(record, bench.Ratios(all)); err != nil {
+					return err
+				}
+			}
 			if stopped != nil {
 				return errors.New("the benchmark was interrupted, so the results have only the cases that had ended: run the others with --case")
 			}
 			if check && slices.ContainsFunc(all, func(c bench.Outcome) bool { return len(c.Faults) > 0 }) {
-				return errFallsShort
+				return errFails
 			}
 			return nil
 		},
@@ -86,7 +92,8 @@ libnginx-mod-stream, wrk and nghttp2-client.`,
 	cmd.Flags().StringVar(&cases, "case", "", "regular expression of the cases to run (default all)")
 	cmd.Flags().IntVar(&o.Rounds, "rounds", 9, "rounds per proxy and case; the median is reported")
 	cmd.Flags().DurationVar(&o.Duration, "duration", time.Second, "duration of a round, in whole seconds")
-	cmd.Flags().BoolVar(&check, "check", false, "exit with an error if a result misses its goal")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with an error if a measurement fails, or a ratio is worse than the recorded one by more than the noise")
+	cmd.Flags().StringVar(&record, "record", "", "write the ratios into the table in `FILE`, such as lab/bench/goal/ratios.txt")
 	cmd.Flags().BoolVar(&o.Interleave, "interleave", false, "alternate the loads every 50 ms: gives precise ratios with their standard errors, but no latencies")
 	cmd.Flags().BoolVar(&list, "list", false, "list the cases")
 	output.add(cmd)

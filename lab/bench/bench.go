@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/pharos-lb/pharos/lab/bench/goal"
 )
 
 // Options are the settings of a run.
@@ -69,7 +71,7 @@ type Result struct {
 	Ratio  float64 `json:"ratio_to_haproxy,omitempty"`
 	Beside float64 `json:"ratio_to_beside,omitempty"`
 	Ours   float64 `json:"ratio_of_pharos,omitempty"`
-	// Error is the standard error of Ours. Only interleaved rounds give one.
+	// Error is the standard error of Ours. It is 0 if it is unknown.
 	Error float64 `json:"ratio_standard_error,omitempty"`
 
 	allUnits int // This counts the units of all turns, as Failed does.
@@ -77,11 +79,13 @@ type Result struct {
 
 // Outcome is the result of one case.
 type Outcome struct {
-	Case    string   `json:"case"`
-	Unit    string   `json:"unit"`
-	Limit   float64  `json:"limit,omitempty"` // limit of Pharos' ratio to the better of the others; 0: none
-	Results []Result `json:"results"`
-	Faults  []string `json:"faults,omitempty"` // goals that Pharos has missed, and comparisons that are not valid
+	Case    string      `json:"case"`
+	Unit    string      `json:"unit"`
+	Limit   float64     `json:"limit,omitempty"` // the goal for Ratio; 0: none
+	Ratio   *goal.Ratio `json:"ratio,omitempty"` // of Pharos to the best peer; nil: there is no valid comparison with a peer
+	Results []Result    `json:"results"`
+	Faults  []string    `json:"faults,omitempty"` // regressions, failed units, and comparisons that are not valid
+	Missed  string      `json:"missed_goal,omitempty"`
 }
 
 // Run makes all measurements. It must be called inside the namespaces that Enter creates.
@@ -94,6 +98,10 @@ func Run(ctx context.Context, o Options) ([]Outcome, error) {
 	}
 	if o.Progress == nil {
 		o.Progress = func(string) {}
+	}
+	goals, err := goal.CheckedIn()
+	if err != nil {
+		return nil, err
 	}
 	b, err := newBox(o)
 	if err != nil {
@@ -118,6 +126,7 @@ func Run(ctx context.Context, o Options) ([]Outcome, error) {
 		if err != nil {
 			out.Faults = append(out.Faults, fmt.Sprintf("the measurement failed: %v", err))
 		}
+		out.judge(c, goals.Of(c.name))
 		all = append(all, out)
 	}
 	if len(all) == 0 {
@@ -138,7 +147,7 @@ func Names() []string {
 // measure gives each proxy its turns in a case. Unless they are interleaved, a proxy runs only during its own turns, so
 // that its timers and health checks do not affect the others.
 func (b *box) measure(ctx context.Context, c benchCase) (Outcome, error) {
-	out := Outcome{Case: c.name, Unit: c.unit, Limit: c.limit}
+	out := Outcome{Case: c.name, Unit: c.unit}
 	samples := map[string][]Sample{}
 	b, err := b.forCase(ctx, c)
 	defer b.end()
@@ -156,6 +165,9 @@ func (b *box) measure(ctx context.Context, c benchCase) (Outcome, error) {
 		c.only = []string{"pharos"} // The OpenSSL of Debian 12 is too old.
 	}
 	proxies := slices.DeleteFunc(b.o.proxies(), func(p proxy) bool { return !c.fits(p.name) })
+	if c.againstPlain && b.o.Beside == "" {
+		proxies = []proxy{proxies[0], proxies[0].plain()}
+	}
 	interleaved := b.o.Interleave && c.interleaves()
 	for round := range rounds {
 		if interleaved {
@@ -182,12 +194,11 @@ func (b *box) measure(ctx context.Context, c benchCase) (Outcome, error) {
 	}
 	for i, p := range proxies {
 		r := middle(p.name, slices.Clone(samples[p.name]))
-		if interleaved && i > 0 {
+		if c.load != nil && i > 0 {
 			r.Ours, r.Error = paired(samples["pharos"], samples[p.name])
 		}
 		out.Results = append(out.Results, r)
 	}
-	out.judge(c)
 	return out, nil
 }
 
@@ -229,8 +240,8 @@ func middle(proxy string, turns []Sample) Result {
 	return r
 }
 
-// judge sets the ratios, and lists the goals that Pharos has missed.
-func (o *Outcome) judge(c benchCase) {
+// judge sets the ratios, and compares that to the best peer with the case's goal and recorded ratio.
+func (o *Outcome) judge(c benchCase, row goal.Row) {
 	var ours, haproxy *Result
 	var others []Result
 	for i := range o.Results {
@@ -250,12 +261,11 @@ func (o *Outcome) judge(c benchCase) {
 			r.Ratio = ratio(r.CPU, haproxy.CPU)
 		}
 		if r != ours {
-			r.Ours = cmp.Or(r.Ours, ratio(ours.CPU, r.CPU))
+			r.Ours = cmp.Or(r.Ours, ratio(ours.CPU, r.CPU), ratio(ours.Memory, r.Memory))
 			others = append(others, *r)
 		}
 		if r.Proxy == beside {
 			ours.Beside, r.Beside = r.Ours, 1
-			c = benchCase{unit: c.unit} // the goals are for other proxies, not for another build of Pharos
 		}
 	}
 	if ours.Failed > 0 {
@@ -268,40 +278,30 @@ func (o *Outcome) judge(c benchCase) {
 			o.Faults = append(o.Faults, strings.TrimSuffix(fault, ": "))
 		}
 	}
-	if c.idle > 0 && ours.Memory > c.memoryGoal() {
-		o.Faults = append(o.Faults, fmt.Sprintf("each connection takes %d bytes, and the goal is %d", ours.Memory, c.memoryGoal()))
-	}
-	if c.most > 0 && ours.CPU > c.most {
-		o.Faults = append(o.Faults, fmt.Sprintf("it used %v of CPU time for each of the %s, and the goal is at most %v", ours.CPU.Round(time.Millisecond), c.unit, c.most))
-	}
-	if c.within > 0 && ours.P50 > c.within {
-		o.Faults = append(o.Faults, fmt.Sprintf("the median of the %s is %v, and the goal is at most %v", c.unit, ours.P50.Round(time.Millisecond), c.within))
-	}
-	if c.tail > 0 && ours.P99 > c.tail {
-		o.Faults = append(o.Faults, fmt.Sprintf("the 99th percentile of the %s is %v, and the goal is at most %v", c.unit, ours.P99.Round(time.Millisecond), c.tail))
-	}
-	if c.peak > 0 && ours.Memory > c.peak {
-		o.Faults = append(o.Faults, fmt.Sprintf("it used up to %d MB of memory, and the goal is at most %d MB", ours.Memory/1e6, c.peak/1e6))
-	}
-	if len(others) == 0 {
+	if len(o.Faults) > 0 || len(others) == 0 || others[0].Proxy == beside {
 		return
 	}
-	least := func(of func(Result) time.Duration) Result {
-		return slices.MinFunc(others, func(x, y Result) int { return cmp.Compare(of(x), of(y)) })
-	}
-	if best := slices.MaxFunc(others, func(x, y Result) int { return cmp.Compare(x.Ours, y.Ours) }); c.limit > 0 && best.Ours > c.limit {
-		o.Faults = append(o.Faults, fmt.Sprintf("it used %.2f times the CPU time of %s, and the goal is at most %.2f", best.Ours, best.Proxy, c.limit))
-	}
-	if best := least(func(r Result) time.Duration { return r.P50 }); c.p50 > 0 && ratio(ours.P50, best.P50) > c.p50 {
-		o.Faults = append(o.Faults, fmt.Sprintf("the median is %v, that of %s is %v, and the goal is %.2f times that", ours.P50, best.Proxy, best.P50, c.p50))
-	}
-	if best := least(func(r Result) time.Duration { return r.P99 }); c.p99 > 0 && ratio(ours.P99, best.P99) > c.p99 {
-		o.Faults = append(o.Faults, fmt.Sprintf("the 99th percentile is %v, that of %s is %v, and the goal is %.2f times that", ours.P99, best.Proxy, best.P99, c.p99))
+	best := slices.MaxFunc(others, func(x, y Result) int { return cmp.Compare(x.Ours, y.Ours) })
+	o.Ratio = &goal.Ratio{Value: best.Ours, Error: best.Error, Peer: best.Proxy}
+	o.Limit, o.Missed = row.Goal, row.Missed(*o.Ratio)
+	if worse := row.Regressed(*o.Ratio); worse != "" {
+		o.Faults = append(o.Faults, worse)
 	}
 }
 
+// Ratios returns the valid ratios to the best peer, by case.
+func Ratios(all []Outcome) map[string]goal.Ratio {
+	ratios := map[string]goal.Ratio{}
+	for _, o := range all {
+		if o.Ratio != nil {
+			ratios[o.Case] = *o.Ratio
+		}
+	}
+	return ratios
+}
+
 // ratio returns 0 if one of the values was not measured.
-func ratio(a, b time.Duration) float64 {
+func ratio[T time.Duration | int64](a, b T) float64 {
 	if b == 0 {
 		return 0
 	}

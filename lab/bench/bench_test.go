@@ -1,11 +1,14 @@
 package bench
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/pharos-lb/pharos/lab/bench/goal"
 )
 
 func TestParseWrk(t *testing.T) {
@@ -72,32 +75,44 @@ func TestPercentiles(t *testing.T) {
 }
 
 func TestJudge(t *testing.T) {
-	haproxy := Result{Proxy: "haproxy", CPU: 100, P50: 10 * time.Millisecond, P99: 20 * time.Millisecond}
-	nginx := Result{Proxy: "nginx", CPU: 200, P50: 5 * time.Millisecond, P99: 40 * time.Millisecond}
+	haproxy, nginx := Result{Proxy: "haproxy", CPU: 100, Memory: 2000}, Result{Proxy: "nginx", CPU: 200, Memory: 500}
+	row := goal.Row{Goal: 0.5, Recorded: &goal.Ratio{Value: 0.8}}
 	tests := []struct {
-		name string
-		c    benchCase
-		ours Result
-		want []string
+		name   string
+		ours   Result
+		ratio  *goal.Ratio
+		missed bool
+		faults []string
 	}{
-		{"all is well", benchCase{limit: 1, p50: 1.25, p99: 1, idle: 1}, Result{CPU: 100, P50: 6 * time.Millisecond, P99: 20 * time.Millisecond, Memory: 8192}, nil},
-		{"too much CPU time", benchCase{limit: 0.9}, Result{CPU: 91}, []string{"it used 0.91 times the CPU time of haproxy, and the goal is at most 0.90"}},
-		{"failures", benchCase{unit: "calls"}, Result{Failed: 2, Why: "reset"}, []string{"2 calls failed: reset"}},
-		{"slow", benchCase{p50: 1.25}, Result{P50: 7 * time.Millisecond}, []string{"the median is 7ms, that of nginx is 5ms, and the goal is 1.25 times that"}},
-		{"a long tail", benchCase{p99: 1}, Result{P99: 21 * time.Millisecond}, []string{"the 99th percentile is 21ms, that of haproxy is 20ms, and the goal is 1.00 times that"}},
-		{"too slow by itself", benchCase{unit: "scrapes", within: time.Second}, Result{P50: 2 * time.Second}, []string{"the median of the scrapes is 2s, and the goal is at most 1s"}},
-		{"a slow change that takes little CPU time", benchCase{unit: "changes", most: time.Second, tail: time.Second}, Result{CPU: 1, P99: 2 * time.Second}, []string{"the 99th percentile of the changes is 2s, and the goal is at most 1s"}},
-		{"memory", benchCase{idle: 1}, Result{Memory: 8193}, []string{"each connection takes 8193 bytes, and the goal is 8192"}},
+		{"at the goal", Result{CPU: 50, Memory: 9000}, &goal.Ratio{Value: 0.5, Peer: "haproxy"}, false, nil},
+		{"a missed goal is no failure", Result{CPU: 85}, &goal.Ratio{Value: 0.85, Peer: "haproxy"}, true, nil},
+		{"a regression", Result{CPU: 91}, &goal.Ratio{Value: 0.91, Peer: "haproxy"}, true, []string{"it costs 0.91 times as much as haproxy, but 0.80 is recorded, and the noise is 0.08"}},
+		{"held connections compare memory", Result{Memory: 400}, &goal.Ratio{Value: 0.8, Peer: "nginx"}, true, nil},
+		{"errors give no ratio", Result{CPU: 1, Failed: 2, Why: "reset"}, nil, false, []string{"2 calls failed: reset"}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			tt.ours.Proxy = "pharos"
 			o := Outcome{Results: []Result{tt.ours, haproxy, nginx}}
-			o.judge(tt.c)
-			if diff := cmp.Diff(tt.want, o.Faults); diff != "" {
-				t.Errorf("(-want +got):\n%s", diff)
+			o.judge(benchCase{unit: "calls"}, row)
+			if diff := cmp.Diff(tt.faults, o.Faults) + cmp.Diff(tt.ratio, o.Ratio); diff != "" || tt.missed != (o.Missed != "") {
+				t.Errorf("missed %q, (-want +got):\n%s", o.Missed, diff)
 			}
 		})
+	}
+}
+
+// A row that outlives its case would guard nothing.
+func TestEachRecordedRatioHasItsCase(t *testing.T) {
+	goals, err := goal.CheckedIn()
+	if err != nil || len(goals) == 0 {
+		t.Fatalf("%d rows: %v", len(goals), err)
+	}
+	names := Names()
+	for name := range goals {
+		if !slices.Contains(names, name) && !strings.HasPrefix(name, "l4-") {
+			t.Errorf("there is no case %s", name)
+		}
 	}
 }
 
@@ -111,18 +126,18 @@ func TestAPeerThatFailsIsNoMeasure(t *testing.T) {
 			middle("pharos", []Sample{{Units: 1000, CPU: time.Second}}),
 			middle("nginx", []Sample{{Units: 1000, CPU: time.Second}, {Units: 1000, CPU: time.Second, Failed: failed, Why: "status 502"}}),
 		}}
-		o.judge(benchCase{unit: "calls"})
+		o.judge(benchCase{unit: "calls"}, goal.Row{})
 		if diff := cmp.Diff(want, o.Faults); diff != "" {
 			t.Errorf("%d failures (-want +got):\n%s", failed, diff)
 		}
 	}
 }
 
-// The goals are ratios to HAProxy, so another build of Pharos is held to none.
+// The goals are ratios to peers, so another build of Pharos is held to none.
 func TestAnotherBuildIsCompared(t *testing.T) {
 	o := Outcome{Results: []Result{{Proxy: "pharos", CPU: 102}, {Proxy: beside, CPU: 100}}}
-	o.judge(benchCase{limit: 0.5})
-	if got := o.Results[0]; got.Beside != 1.02 || got.Ratio != 0 || len(o.Faults) > 0 {
+	o.judge(benchCase{}, goal.Row{Goal: 0.5, Recorded: &goal.Ratio{Value: 0.5}})
+	if got := o.Results[0]; got.Beside != 1.02 || got.Ratio != 0 || len(o.Faults) > 0 || o.Ratio != nil {
 		t.Errorf("%+v, faults %q", got, o.Faults)
 	}
 }

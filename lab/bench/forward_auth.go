@@ -14,8 +14,8 @@ func forwardAuthCases() []benchCase {
 		large.headers = append(large.headers, fmt.Sprintf("X-Client-Hint-%d: %s", i, strings.Repeat("y", 40)))
 	}
 	return []benchCase{
-		{name: "http-forward-auth", unit: "requests", cores: 2, load: small, configure: forwardAuth, only: withoutHAProxy, limit: 0.8},
-		{name: "http-forward-auth-fields", unit: "requests", cores: 2, load: large, configure: forwardAuth, only: withoutHAProxy, limit: 0.8},
+		{name: "http-forward-auth", unit: "requests", cores: 2, load: small, configure: forwardAuth, only: withoutHAProxy},
+		{name: "http-forward-auth-fields", unit: "requests", cores: 2, load: large, configure: forwardAuth, only: withoutHAProxy},
 	}
 }
 

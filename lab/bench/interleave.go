@@ -30,6 +30,13 @@ func (c benchCase) interleaves() bool {
 	return c.load != nil && !c.half && !two
 }
 
+// connecting returns how long the load needs to open its connections, in whole seconds. wrk sends no request until it has
+// opened them all, and its time also runs out while it is paused.
+func (c benchCase) connecting() time.Duration {
+	w, _ := c.load.(wrk)
+	return time.Duration(w.connections/1000) * time.Second
+}
+
 // lane is a running proxy with its load.
 type lane struct {
 	valve *valve
@@ -60,10 +67,11 @@ func (b *box) interleaved(ctx context.Context, c benchCase, proxies []proxy) ([]
 			return s, err
 		}})
 	}
-	if _, err := alternate(lanes, warmUp); err != nil {
+	n := time.Duration(len(lanes))
+	if _, err := alternate(lanes, warmUp+c.connecting()*n); err != nil {
 		return nil, fmt.Errorf("warm up: %w", err)
 	}
-	return alternate(lanes, b.o.Duration*time.Duration(len(lanes)))
+	return alternate(lanes, (b.o.Duration+c.connecting())*n)
 }
 
 // alternate lets the loads take slices of a time, until all have ended. A proxy's CPU time counts only in its own slices.

@@ -29,6 +29,14 @@ func (o Options) proxies() []proxy {
 	return []proxy{own, {name: "haproxy", start: startHAProxy}, {name: "nginx", start: startNginx}}
 }
 
+// plain returns the same proxy without the case's own configuration.
+func (p proxy) plain() proxy {
+	return proxy{name: "plain", binary: p.binary, start: func(ctx context.Context, b *box, c benchCase, cores string) (*Process, error) {
+		c.configure = nil
+		return p.start(ctx, b, c, cores)
+	}}
+}
+
 // These are the ports of the servers, on the loopback interface.
 var (
 	backends        = []int{9001, 9002, 9003}

@@ -25,15 +25,14 @@ import (
 const sizedRounds = 3
 
 // sizedCases returns the cases for a hundredth, a tenth and the whole of the largest configuration.
-// The goals are for the whole, but that of the dashboard is for a tenth.
 func sizedCases() []benchCase {
 	var all []benchCase
 	for _, c := range []benchCase{
-		{operation: "apply", unit: "documents", most: time.Second, within: time.Second, peak: 250e6},
-		{operation: "change", unit: "changes", most: 500 * time.Millisecond, tail: 500 * time.Millisecond, peak: 250e6},
+		{operation: "apply", unit: "documents"},
+		{operation: "change", unit: "changes"},
 		{operation: "add-pool", unit: "changes"},
-		{operation: "weight", unit: "changes", most: 100 * time.Millisecond, tail: 100 * time.Millisecond, peak: 250e6},
-		{operation: "set", unit: "changes", most: 100 * time.Millisecond, tail: 100 * time.Millisecond, peak: 250e6},
+		{operation: "weight", unit: "changes"},
+		{operation: "set", unit: "changes"},
 		{operation: "add-server", unit: "changes"},
 		{operation: "dense-change", unit: "changes"},
 		{operation: "dense-set", unit: "changes"},
@@ -42,23 +41,20 @@ func sizedCases() []benchCase {
 		{operation: "found-change", unit: "changes"},
 		{operation: "kernel-change", unit: "changes"},
 		{operation: "kernel-rest", unit: "seconds"},
-		{operation: "diff", unit: "commands", most: 300 * time.Millisecond, within: 300 * time.Millisecond},
-		{operation: "status", unit: "commands", most: 300 * time.Millisecond, within: 300 * time.Millisecond},
-		{operation: "get", unit: "commands", most: 300 * time.Millisecond, within: 300 * time.Millisecond},
+		{operation: "diff", unit: "commands"},
+		{operation: "status", unit: "commands"},
+		{operation: "get", unit: "commands"},
 		{operation: "get-pool", unit: "commands"},
-		{operation: "start", unit: "starts", most: time.Second, within: time.Second},
-		{operation: "rest", unit: "seconds", most: 250 * time.Millisecond, only: []string{"haproxy"}},
-		{operation: "rest-keepalive", unit: "seconds", most: 250 * time.Millisecond},
-		{operation: "scrape", unit: "scrapes", most: 300 * time.Millisecond},
-		{operation: "dashboard", unit: "overviews", within: 100 * time.Millisecond},
+		{operation: "start", unit: "starts"},
+		{operation: "rest", unit: "seconds", only: []string{"haproxy"}},
+		{operation: "rest-keepalive", unit: "seconds"},
+		{operation: "scrape", unit: "scrapes"},
+		{operation: "dashboard", unit: "overviews"},
 	} {
 		for _, part := range []int{100, 10, 1} {
 			sized := c
 			sized.pools, sized.only = large.Pools/part, append([]string{"pharos"}, c.only...)
 			sized.name = fmt.Sprintf("%s-%d-servers", c.operation, sized.pools*large.Servers)
-			if dashboard := c.operation == "dashboard"; dashboard && part != 10 || !dashboard && part != 1 {
-				sized.most, sized.peak, sized.within, sized.tail = 0, 0, 0, 0
-			}
 			all = append(all, sized)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Print writes the outcomes as a table, and below it the goals that Pharos has missed.
+// Print writes the outcomes as a table, and below it the missed goals and the failures.
 func Print(out io.Writer, all []Outcome) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	_, _ = fmt.Fprintln(w, "CASE\tPROXY\tCPU\tQUARTILES\tPHAROS/PROXY\tGOAL\tRATE\tP50\tP99\tMEMORY\tRESPONSE\tFAILED")
@@ -32,8 +32,15 @@ func Print(out io.Writer, all []Outcome) error {
 		return err
 	}
 	for _, o := range all {
+		if o.Missed != "" {
+			if _, err := fmt.Fprintf(out, "misses the goal: %s: %s\n", o.Case, o.Missed); err != nil {
+				return err
+			}
+		}
+	}
+	for _, o := range all {
 		for _, f := range o.Faults {
-			if _, err := fmt.Fprintf(out, "misses the goal: %s: %s\n", o.Case, f); err != nil {
+			if _, err := fmt.Fprintf(out, "fails: %s: %s\n", o.Case, f); err != nil {
 				return err
 			}
 		}
