@@ -116,6 +116,12 @@ func cases() []benchCase {
 		forwardAuthCases(),
 		bodyCases(),
 		jwtCases(),
+		streamCases(),
+		mtlsCases(),
+		serverCases(),
+		logCases(),
+		limitCases(),
+		balanceCases(),
 		sizedCases(),
 	)
 }

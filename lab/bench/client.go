@@ -82,7 +82,7 @@ func (h handshakes) run(ctx context.Context, b *box, _ string, d time.Duration) 
 	configs := make([]*tls.Config, workers)
 	for i := range configs {
 		configs[i] = &tls.Config{
-			RootCAs: b.tls.roots, ServerName: "bench.example", NextProtos: []string{"http/1.1"},
+			RootCAs: b.tls.roots, Certificates: b.tls.clients.certificates, ServerName: "bench.example", NextProtos: []string{"http/1.1"},
 			CurvePreferences: []tls.CurveID{tls.X25519, tls.CurveP256}, MaxVersion: tls.VersionTLS13,
 		}
 		if h.hybrid {

@@ -22,7 +22,8 @@ type pki struct {
 	chainFile  string
 	keyFile    string
 	roots      *x509.CertPool
-	openssl    string // path of a file with oneCurve
+	openssl    string    // path of a file with oneCurve
+	clients    clientPKI // It is empty unless the case needs client certificates.
 }
 
 // oneCurve makes a client of OpenSSL offer the key exchange that HAProxy and nginx are set to

@@ -66,14 +66,7 @@ func (b *box) servers(ctx context.Context) error {
 	for _, port := range proxiedBackends {
 		fmt.Fprintf(&listens, "    listen 127.0.0.1:%d backlog=4096 proxy_protocol;\n", port)
 	}
-	config, err := b.file("servers.conf", fmt.Sprintf(`daemon off; master_process off; user root; pid %[1]s/servers.pid; error_log %[1]s/servers.err;
-# Without multi_accept, a busy server leaves new connections in its queue for seconds.
-events { worker_connections 8000; multi_accept on; }
-http {
-  access_log off; sendfile on; tcp_nopush off; open_file_cache max=10; keepalive_requests 1000000000; keepalive_timeout 75s;
-  client_body_temp_path %[1]s/t1; proxy_temp_path %[1]s/t2; fastcgi_temp_path %[1]s/t3; uwsgi_temp_path %[1]s/t4; scgi_temp_path %[1]s/t5;
-  server {
-%[2]s    root %[1]s/www;
+	return b.nginxServer(ctx, "servers", fmt.Sprintf("127.0.0.1:%d", backends[0]), fmt.Sprintf(`%[2]s    root %[1]s/www;
     location /page/ { add_header Cache-Control max-age=600; }
     location = /healthz { return 200; }
     location = /small { return 200 %[3]q; }
@@ -81,13 +74,25 @@ http {
     # A return would answer before the body has arrived.
     location = /upload { client_body_buffer_size 1m; proxy_pass_request_body off; proxy_set_header Content-Length ""; proxy_pass http://127.0.0.1:$server_port/small; }
     location = /route2/small { return 200 %[3]q; }
-  }
-}
 `, b.dir, listens.String(), strings.Repeat("x", 128)))
+}
+
+// nginxServer starts an nginx with the lines of one server block, and waits until it listens at an address.
+func (b *box) nginxServer(ctx context.Context, name, address, lines string) error {
+	config, err := b.file(name+".conf", fmt.Sprintf(`daemon off; master_process off; user root; pid %[1]s/%[2]s.pid; error_log %[1]s/%[2]s.err;
+# Without multi_accept, a busy server leaves new connections in its queue for seconds.
+events { worker_connections 16000; multi_accept on; }
+http {
+  access_log off; sendfile on; tcp_nopush off; open_file_cache max=10; keepalive_requests 1000000000; keepalive_timeout 75s;
+  client_body_temp_path %[1]s/t1; proxy_temp_path %[1]s/t2; fastcgi_temp_path %[1]s/t3; uwsgi_temp_path %[1]s/t4; scgi_temp_path %[1]s/t5;
+  server {
+%[3]s  }
+}
+`, b.dir, name, lines))
 	if err != nil {
 		return err
 	}
-	return b.server(ctx, "servers", fmt.Sprintf("127.0.0.1:%d", backends[0]), "nginx", "-c", config)
+	return b.server(ctx, name, address, "nginx", "-c", config)
 }
 
 // All proxies have the same settings: ten routes to three pools of the three servers, health
