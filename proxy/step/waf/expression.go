@@ -52,7 +52,7 @@ const maxGroups = 10
 
 // Evaluate implements [plugintypes.Operator].
 func (x *expression) Evaluate(tx plugintypes.TransactionState, text string) bool {
-	if tooLate(tx, len(text)) {
+	if inspectionOf(tx).tooLate(tx, len(text)) {
 		return false
 	}
 	if x.bytes {
@@ -77,6 +77,15 @@ func (x *expression) Evaluate(tx plugintypes.TransactionState, text string) bool
 		tx.CaptureField(i, group)
 	}
 	return found != nil
+}
+
+// mayMatch is false only for a text that does not match.
+func (x *expression) mayMatch(text string) bool {
+	if x.bytes {
+		text = widen(text)
+	}
+	matches, certain := x.dfa.Match(text)
+	return matches || !certain
 }
 
 // widen converts each byte into one character.

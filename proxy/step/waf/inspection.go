@@ -39,14 +39,19 @@ type inspection struct {
 // other work. That takes about 0.1 ms, while Go's scheduler would preempt it only after 10 ms.
 const stretch = 16 << 10
 
+// inspectionOf returns the inspection of a transaction, or nil if it has no limits.
+func inspectionOf(tx plugintypes.TransactionState) *inspection {
+	one, _ := running.Load(tx)
+	i, _ := one.(*inspection)
+	return i
+}
+
 // tooLate reports whether the time for a transaction is over, before a rule looks at a text of n bytes. If so,
 // the remaining rules are skipped.
-func tooLate(tx plugintypes.TransactionState, n int) bool {
-	one, known := running.Load(tx)
-	if !known {
+func (i *inspection) tooLate(tx plugintypes.TransactionState, n int) bool {
+	if i == nil {
 		return false
 	}
-	i := one.(*inspection)
 	if i.worked += n + 64; i.worked > stretch {
 		i.worked = 0
 		trimCache(tx)
@@ -105,34 +110,36 @@ type tooManyFields struct{}
 
 // Evaluate implements [plugintypes.Operator].
 func (tooManyFields) Evaluate(tx plugintypes.TransactionState, _ string) bool {
-	one, known := running.Load(tx)
-	if !known || one.(*inspection).fields == 0 {
+	i := inspectionOf(tx)
+	if i == nil || i.fields == 0 {
 		return false
 	}
 	v := tx.Variables()
 	fields := len(v.Args().FindAll()) + len(v.RequestCookies().FindAll()) + len(v.Files().FindAll())
 	// XML has no names for the rules to look at, and few rules look at the separate list of attributes.
 	fields += len(v.RequestXML().Get("/*"))/2 + len(v.RequestXML().Get("//@*"))/16
-	return fields > one.(*inspection).fields
+	return fields > i.fields
 }
 
 // enough reports whether the scores so far reach a threshold of the rule set, which adds them up only in its last
 // rules.
 func enough(tx plugintypes.TransactionState) bool {
-	number := func(name string) (n int) {
-		if values := tx.Variables().TX().Get(name); len(values) > 0 {
-			n, _ = strconv.Atoi(values[0])
-		}
-		return n
-	}
 	for _, way := range []string{"inbound", "outbound"} {
 		score := 0
-		for level := range min(number("blocking_paranoia_level"), 4) {
-			score += number(way + "_anomaly_score_pl" + strconv.Itoa(level+1))
+		for level := range min(number(tx, "blocking_paranoia_level"), 4) {
+			score += number(tx, way+"_anomaly_score_pl"+strconv.Itoa(level+1))
 		}
-		if score > 0 && score >= number(way+"_anomaly_score_threshold") {
+		if score > 0 && score >= number(tx, way+"_anomaly_score_threshold") {
 			return true
 		}
 	}
 	return false
+}
+
+// number returns the value of a variable in TX, or 0.
+func number(tx plugintypes.TransactionState, name string) (n int) {
+	if values := tx.Variables().TX().Get(name); len(values) > 0 {
+		n, _ = strconv.Atoi(values[0])
+	}
+	return n
 }

@@ -65,6 +65,9 @@ func (o *options) text(own []statement, responses bool) string {
 	b.WriteString(base)
 	fmt.Fprintf(&b, "SecResponseBodyLimit %d\n", o.MaxBody)
 	fmt.Fprintf(&b, "SecRule REQUEST_METHOD \"@tooManyFields\" \"id:%d,phase:2,t:none,deny,nolog\"\n", fieldsRule)
+	if !responses {
+		b.WriteString(skipperRule(own))
+	}
 	fmt.Fprintf(&b, "SecResponseBodyMimeType %s\n", strings.Join(readableTypes, " "))
 	fmt.Fprintf(&b, "SecAction \"id:%d,phase:1,pass,nolog,setvar:tx.blocking_paranoia_level=%d,setvar:tx.detection_paranoia_level=%d\"\n", firstMade, o.Paranoia, o.Paranoia)
 	exclusions, rules := o.exclusions(), ruleSet().with(own)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -265,6 +266,7 @@ func BenchmarkInspect(b *testing.B) {
 		q    *request
 	}{
 		{"page", sent("/shop/shoes?page=2&sort=price", "", field{"Cookie", "session=0123456789; theme=dark"})},
+		{"JSON of 300 values", sent("/api/orders", orderOf(rand.New(rand.NewPCG(1, 1)), 300), field{"Content-Type", "application/json"})},
 		{"form of 4 KiB", sent("/post", "title=hello&text="+strings.Repeat("ordinary+text%2C+and+more+of+it.+", 124))},
 		{"form of 128 KiB", sent("/post", "title=hello&text="+strings.Repeat("ordinary+text%2C+and+more+of+it.+", 3970))},
 		{"form of 100 fields", sent("/post", formOf(100))},

@@ -2,6 +2,7 @@ package waf
 
 import (
 	"fmt"
+	"io/fs"
 	"maps"
 	"regexp"
 	"slices"
@@ -26,18 +27,19 @@ var (
 	ruleTag = regexp.MustCompile(`\btag:'([^']+)'`)
 )
 
-// ruleSet reads the rules of base and of the core rule set. Their numbers are sorted.
-var ruleSet = sync.OnceValue(func() *ruleIndex {
-	all := statements(base)
-	directory, _ := coreruleset.FS.(interface {
-		Glob(pattern string) ([]string, error)
-		ReadFile(name string) ([]byte, error)
-	})
-	files, _ := directory.Glob("@owasp_crs/*.conf") // it is a part of the program
+// coreStatements reads the files of the core rule set that match a pattern.
+func coreStatements(pattern string) (all []statement) {
+	files, _ := fs.Glob(coreruleset.FS, "@owasp_crs/"+pattern) // it is a part of the program
 	for _, name := range files {
-		text, _ := directory.ReadFile(name)
+		text, _ := fs.ReadFile(coreruleset.FS, name)
 		all = append(all, statements(string(text))...)
 	}
+	return all
+}
+
+// ruleSet reads the rules of base and of the core rule set. Their numbers are sorted.
+var ruleSet = sync.OnceValue(func() *ruleIndex {
+	all := append(statements(base), coreStatements("*.conf")...)
 	k := (&ruleIndex{tags: map[string][]int{}, variables: map[int][]variable{}}).with(all)
 	slices.Sort(k.ids)
 	return k

@@ -1,7 +1,7 @@
 // Package waf is the step that looks for attacks in requests and responses: a web application firewall. The
 // rules are those of the OWASP core rule set and of the operator, and package coraza carries them out.
 //
-// The rules need about a millisecond for a request, and much more for a long form. So they run outside
+// The rules need about half a millisecond for a request, and much more for a long form. So they run outside
 // the event loops, and the number of concurrent inspections is limited to leave the loops a CPU.
 // In block mode, the request waits for the verdict. Otherwise, it continues at once, and a copy is
 // inspected later.
