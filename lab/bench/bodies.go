@@ -48,7 +48,7 @@ func bodyCases() []benchCase {
 		{name: "http-cache-miss-256k", load: unique(largeHTML), configure: cached, only: withoutNginx},
 		{name: "http-files", load: get(contentPath), configure: fromDisk, only: withoutHAProxy},
 		{name: "http-files-256k", load: get(largeHTML), configure: fromDisk, only: withoutHAProxy},
-		{name: "http-files-16m", load: get(hugeFile), configure: fromDisk, only: withoutHAProxy},
+		{name: "http-files-16m", load: wrk{port: httpPort, path: hugeFile, connections: 2}, configure: fromDisk, only: withoutHAProxy},
 		{name: "http-files-range-4k", load: get(hugeFile, "Range: bytes=5000000-5004095"), configure: fromDisk, only: withoutHAProxy},
 		{name: "http-files-range-1m", load: get(hugeFile, "Range: bytes=5000000-6048575"), configure: fromDisk, only: withoutHAProxy},
 	}
