@@ -1,6 +1,7 @@
 package l4
 
 import (
+	"encoding/binary"
 	"net/netip"
 	"unsafe"
 
@@ -29,8 +30,23 @@ type message struct {
 // sockaddr of its family, padded with zeros.
 type address [addressSize]byte
 
+// addressOf reverts addrPort.
+func addressOf(from netip.AddrPort) (a address) {
+	binary.BigEndian.PutUint16(a[2:], from.Port())
+	if ip := from.Addr().Unmap(); ip.Is4() {
+		binary.NativeEndian.PutUint16(a[:], unix.AF_INET)
+		*(*[4]byte)(a[4:]) = ip.As4()
+	} else {
+		binary.NativeEndian.PutUint16(a[:], unix.AF_INET6)
+		*(*[16]byte)(a[8:]) = ip.As16()
+	}
+	return a
+}
+
+func (a *address) family() int { return int(binary.NativeEndian.Uint16(a[:])) }
+
 func (a *address) size() uint32 {
-	if *(*uint16)(unsafe.Pointer(a)) == unix.AF_INET {
+	if a.family() == unix.AF_INET {
 		return unix.SizeofSockaddrInet4
 	}
 	return unix.SizeofSockaddrInet6

@@ -16,6 +16,7 @@ func (p *packets) counted(f *flow) bool {
 	if want.Responses == nil || f.responses < *want.Responses*f.requests {
 		return true
 	}
+	p.rest(f)
 	p.end(f, noReason)
 	return false
 }

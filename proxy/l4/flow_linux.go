@@ -35,6 +35,7 @@ type flow struct {
 	pool     *pool.Pool
 	pick     pick
 	fd       int // socket connected to the server; -1: none
+	family   int // address family of fd
 	slot     int
 	began    time.Time
 	active   time.Time
@@ -149,32 +150,30 @@ func (p *packets) connect(f *flow, first, but *pool.Server) bool {
 // dial connects f's socket to a server. The kernel only records the address and sends
 // nothing.
 func (p *packets) dial(f *flow, server netip.AddrPort) error {
-	family, sa := unix.AF_INET6, unix.Sockaddr(nil)
-	if ip := server.Addr().Unmap(); ip.Is4() {
-		family, sa = unix.AF_INET, &unix.SockaddrInet4{Port: int(server.Port()), Addr: ip.As4()}
+	to := addressOf(server)
+	if f.family = to.family(); !p.reuse(f) {
+		fd, err := unix.Socket(f.family, unix.SOCK_DGRAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+		if err != nil {
+			return os.NewSyscallError("socket", err)
+		}
+		if err := budget.Descriptors.Keep(fd); err != nil {
+			return err
+		}
+		if err := p.watch(f, fd); err != nil {
+			_ = unix.Close(fd)
+			return err
+		}
+	}
+	var err error
+	if errno := connectDatagrams(f.fd, &to); errno != 0 {
+		err = os.NewSyscallError("connect", errno)
 	} else {
-		sa = &unix.SockaddrInet6{Port: int(server.Port()), Addr: ip.As16()}
+		err = p.sourcePorts.RefuseItself(f.fd, server)
 	}
-	fd, err := unix.Socket(family, unix.SOCK_DGRAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
-		return os.NewSyscallError("socket", err)
+		_ = unix.Close(p.release(f))
 	}
-	if err := budget.Descriptors.Keep(fd); err != nil {
-		return err
-	}
-	if err := unix.Connect(fd, sa); err != nil {
-		_ = unix.Close(fd)
-		return os.NewSyscallError("connect", err)
-	}
-	if err := p.sourcePorts.RefuseItself(fd, server); err != nil {
-		_ = unix.Close(fd)
-		return err
-	}
-	if err := p.watch(f, fd); err != nil {
-		_ = unix.Close(fd)
-		return err
-	}
-	return nil
+	return err
 }
 
 // watch makes fd the socket of f, and asks for its events.

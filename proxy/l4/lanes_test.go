@@ -145,8 +145,7 @@ func TestUDPReaderDoesTheWorkOfALaneThatIsFarBehind(t *testing.T) {
 	b.stalled(func() { b.d.mostLoops, b.d.reviewEvery = 2, time.Hour })
 	lane := b.widen(2)[1]
 	b.onReader(func(p *packets) {
-		var key flowKey
-		copy(key.client[:], append(binary.NativeEndian.AppendUint16(nil, unix.AF_INET), 0, 9, 127, 0, 0, 1))
+		key := flowKey{client: addressOf(netip.MustParseAddrPort("127.0.0.1:9"))}
 		for range 1000 { // The lane gets no event meanwhile.
 			p.pass(lane, &key, make([]byte, 1200))
 			lane.mu.Lock()

@@ -70,6 +70,7 @@ type packets struct {
 	forwarded uint64        // These datagrams are not in d.Forwarded yet, which all loops share.
 	taken     queue         // It is empty, and replaces queue when that is taken.
 	spare     spareRoom
+	resting   restingSockets
 
 	accessed *accesslog.Buffer // nil: nothing is logged
 	flushed  time.Time
@@ -152,6 +153,11 @@ func (p *packets) watched(yield func(slot, fd int) bool) {
 			return
 		}
 	}
+	for _, s := range p.resting.all {
+		if !yield(s.slot, s.fd) {
+			return
+		}
+	}
 }
 
 // post makes the socket's loop call f soon. It returns false if the socket has ended.
@@ -177,7 +183,7 @@ func (p *packets) woken() {
 	p.forwardQueued()
 }
 
-// expire ends the flows that are idle, flushes the log if that is due, and publishes the count of datagrams.
+// expire ends the flows and resting sockets that are idle, flushes the log if that is due, and publishes the count of datagrams.
 func (p *packets) expire() {
 	if p.forwarded > 0 {
 		p.d.Forwarded.Add(p.forwarded)
@@ -189,6 +195,9 @@ func (p *packets) expire() {
 	for f := p.oldest.next; f != &p.oldest && p.now.Sub(f.active) >= p.idle; f = p.oldest.next {
 		p.end(f, noReason)
 	}
+	if all := p.resting.all; len(all) > 0 && !p.now.Before(all[0].until) {
+		p.closeResting(func(s resting) bool { return !p.now.Before(s.until) })
+	}
 	if p.unlogged() && p.now.Sub(p.flushed) >= flushLogEvery {
 		p.flush()
 	}
@@ -198,13 +207,17 @@ func (p *packets) expire() {
 func (p *packets) finish() {
 	p.runPosted() // callers of post may be waiting for this
 	p.flush()
+	p.closeResting(func(resting) bool { return true })
 	p.close()
 }
 
-// due returns when the next flow becomes idle, the log must be flushed, or the lanes reviewed. It is zero if none of that will happen.
+// due returns when the next flow or resting socket expires, the log must be flushed, or the lanes reviewed. It is zero if none of that will happen.
 func (p *packets) due() (at time.Time) {
 	if first := p.oldest.next; first != &p.oldest {
 		at = first.active.Add(p.idle)
+	}
+	if all := p.resting.all; len(all) > 0 {
+		at = earlier(at, all[0].until)
 	}
 	if p.unlogged() {
 		at = earlier(at, p.flushed.Add(flushLogEvery))
@@ -281,6 +294,8 @@ func (p *packets) event(slot int) {
 		// its slot, reading from its socket finds no data, which does no harm.
 		if slot < len(p.slots) && p.slots[slot] != nil {
 			p.fromServer(p.slots[slot])
+		} else { // A resting socket with a surplus answer would be reported again and again.
+			p.closeResting(func(s resting) bool { return s.slot == slot })
 		}
 	}
 }
