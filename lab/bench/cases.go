@@ -12,13 +12,13 @@ type benchCase struct {
 	unit    string // name of the unit, in the plural
 	cores   int    // cores for the proxy; the load and the servers have the other one, or share both
 	load    load
-	half    bool     // send half of the highest rate that HAProxy can handle
-	splice  bool     // use splicing in HAProxy, which is better for large TCP transfers
-	rsa     bool     // The certificate has a key of RSA-2048 instead of ECDSA P-256.
-	proxied bool     // The servers of HTTP get a PROXY header.
-	only    []string // proxies to measure; nil: all
-	idle    int      // number of idle connections whose memory is measured; 0: none
-	stalled bool     // These connections stop reading in the middle of a download.
+	half    bool       // send half of the highest rate that HAProxy can handle
+	splice  bool       // use splicing in HAProxy, which is better for large TCP transfers
+	rsa     bool       // The certificate has a key of RSA-2048 instead of ECDSA P-256.
+	proxied bool       // The servers of HTTP get a PROXY header.
+	only    []string   // proxies to measure; nil: all
+	idle    int        // number of idle connections whose memory is measured; 0: none
+	client  idleClient // opens these connections
 
 	// prepare writes the case's files (box.file; the servers' root is www) and starts its own servers (box.server, or a
 	// function in box.stop). It runs once, before the first round. It may be nil.
@@ -107,8 +107,6 @@ func cases() []benchCase {
 		{name: "udp-single", unit: "exchanges", cores: 2, load: datagrams{clients: 1, ports: 1}, only: withoutHAProxy},
 		{name: "udp-ports", unit: "exchanges", cores: 2, load: datagrams{clients: 64, ports: 32}, only: withoutHAProxy},
 		{name: "udp-queries", unit: "exchanges", cores: 2, load: datagrams{clients: 64, ports: 1, queries: true}, only: withoutHAProxy},
-		{name: "http-idle", unit: "connections", cores: 2, idle: 20_000},
-		{name: "http-stalled", unit: "connections", cores: 2, idle: 500, stalled: true},
 	}
 	return slices.Concat(
 		all,
@@ -122,6 +120,7 @@ func cases() []benchCase {
 		logCases(),
 		limitCases(),
 		balanceCases(),
+		idleCases(),
 		sizedCases(),
 	)
 }
