@@ -21,8 +21,9 @@ lab)
 	have /usr/lib/frr/bgpd ip nft || install frr iproute2 nftables
 	;;
 bench)
-	have haproxy nginx wrk h2load mmdebstrap && installed php-fpm ||
-		install haproxy nginx-light libnginx-mod-stream wrk nghttp2-client util-linux mmdebstrap php-fpm
+	have haproxy nginx wrk h2load mmdebstrap && installed php-fpm libnginx-mod-http-modsecurity modsecurity-crs ||
+		install haproxy nginx-light libnginx-mod-stream wrk nghttp2-client util-linux mmdebstrap php-fpm \
+			libnginx-mod-http-modsecurity modsecurity-crs
 	;;
 failover)
 	have keepalived haproxy bird arping knotd unbound || install keepalived haproxy bird2 iputils-arping knot unbound

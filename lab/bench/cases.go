@@ -121,6 +121,7 @@ func cases() []benchCase {
 		limitCases(),
 		balanceCases(),
 		idleCases(),
+		wafCases(),
 		sizedCases(),
 	)
 }
