@@ -113,7 +113,7 @@ func balanceCases() []benchCase {
 		{"random", "random(2)", "random two;"},
 		{"latency", "leastconn", "least_conn;"},
 		{"first", "first\n  default-server maxconn 1000", "hash 0 consistent;"},
-		{"active_passive", "first\n  default-server maxconn 1000", "hash 0 consistent;"},
+		{"active_passive, health_check: {interval: 1m}", "first\n  default-server maxconn 1000", "hash 0 consistent;"},
 		{"source_hash", "source" + consistent, "hash $remote_addr consistent;"},
 		{"uri_hash", "uri whole" + consistent, "hash $request_uri consistent;"},
 		{"header_hash, hash: {name: X-Client}", "hdr(X-Client)" + consistent, "hash $http_x_client consistent;"},
