@@ -75,7 +75,7 @@ type batch struct {
 	vectors  [batchSize]unix.Iovec
 	from     [batchSize]address
 	controls [batchSize]control
-	bytes    [batchSize][datagramSize]byte
+	bytes    [batchSize][datagramSize + 320]byte // With a power of two, all would compete for the same lines of the CPU cache.
 }
 
 func newBatch() *batch {
@@ -88,10 +88,10 @@ func newBatch() *batch {
 	return b
 }
 
-// receive receives the waiting datagrams without blocking. If named is true, it
+// receive receives the waiting datagrams without blocking, from position at on. If named is true, it
 // also records their source and destination addresses.
-func (b *batch) receive(fd int, named bool) (int, unix.Errno) {
-	for i := range b.messages {
+func (b *batch) receive(fd, at int, named bool) (int, unix.Errno) {
+	for i := at; i < batchSize; i++ {
 		m := &b.messages[i]
 		b.vectors[i].SetLen(datagramSize)
 		m.Name, m.Namelen, m.Control = nil, 0, nil
@@ -104,28 +104,40 @@ func (b *batch) receive(fd int, named bool) (int, unix.Errno) {
 		}
 	}
 	for {
-		n, _, errno := unix.RawSyscall6(unix.SYS_RECVMMSG, uintptr(fd), uintptr(unsafe.Pointer(&b.messages)), batchSize, unix.MSG_DONTWAIT, 0, 0)
+		n, _, errno := unix.RawSyscall6(unix.SYS_RECVMMSG, uintptr(fd), uintptr(unsafe.Pointer(&b.messages[at])), uintptr(batchSize-at), unix.MSG_DONTWAIT, 0, 0)
 		if errno != unix.EINTR {
 			return int(n), errno
 		}
 	}
 }
 
-// receiveOne is like receive, for one datagram on a connected socket. It costs less, since recvmmsg continues until it
-// finds the socket empty, and reads a header for each try.
-func (b *batch) receiveOne(fd int) (int, unix.Errno) {
-	size, errno := socket.Recv(fd, b.bytes[0][:])
-	b.messages[0].n = uint32(size)
+// receiveAnswers adds datagrams of a connected socket to the batch, from position at on. If one is true, it reads only
+// one. That costs less, since recvmmsg continues until it finds the socket empty, and reads a header for each try.
+func (b *batch) receiveAnswers(fd, at int, one bool) (int, unix.Errno) {
+	if !one {
+		return b.receive(fd, at, false)
+	}
+	size, errno := socket.Recv(fd, b.bytes[at][:])
+	b.messages[at].n = uint32(size)
+	return 1, errno
+}
+
+// receiveFrom is like receive, for one datagram on a socket that is bound to one address.
+func (b *batch) receiveFrom(fd int) (int, unix.Errno) {
+	b.from[0], b.controls[0] = address{}, control{}
+	size := uint32(addressSize)
+	n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(fd), uintptr(unsafe.Pointer(&b.bytes[0])), datagramSize, unix.MSG_DONTWAIT,
+		uintptr(unsafe.Pointer(&b.from[0])), uintptr(unsafe.Pointer(&size)))
+	b.messages[0].n = uint32(n)
 	return 1, errno
 }
 
 // datagram returns the i-th received datagram.
 func (b *batch) datagram(i int) []byte { return b.bytes[i][:b.messages[i].n] }
 
-// reply sends the first n datagrams to one client, and returns how many the
-// system accepted.
-func (b *batch) reply(fd, n int, to *address, as *control) int {
-	if n == 1 && as.size() == 0 { // For one datagram, sendto costs less than sendmmsg.
+// reply sends the first n datagrams to the clients in from and controls, and returns how many the system accepted.
+func (b *batch) reply(fd, n int) int {
+	if to := &b.from[0]; n == 1 && b.controls[0].size() == 0 { // For one datagram, sendto costs less than sendmmsg.
 		if sendDatagramTo(fd, b.datagram(0), unsafe.Pointer(to), to.size()) != 0 {
 			return 0
 		}
@@ -134,24 +146,25 @@ func (b *batch) reply(fd, n int, to *address, as *control) int {
 	for i := range n {
 		m := &b.messages[i]
 		b.vectors[i].SetLen(int(m.n))
-		m.Name, m.Namelen = &to[0], to.size()
+		m.Name, m.Namelen = &b.from[i][0], b.from[i].size()
 		m.Control = nil
 		m.SetControllen(0)
-		if size := as.size(); size > 0 {
-			m.Control = (*byte)(unsafe.Pointer(as))
+		if size := b.controls[i].size(); size > 0 {
+			m.Control = (*byte)(unsafe.Pointer(&b.controls[i]))
 			m.SetControllen(size)
 		}
 	}
 	sent := 0
-	for sent < n {
-		k, _, errno := unix.RawSyscall6(unix.SYS_SENDMMSG, uintptr(fd), uintptr(unsafe.Pointer(&b.messages[sent])), uintptr(n-sent), unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, 0, 0)
+	for next := 0; next < n; {
+		k, _, errno := unix.RawSyscall6(unix.SYS_SENDMMSG, uintptr(fd), uintptr(unsafe.Pointer(&b.messages[next])), uintptr(n-next), unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, 0, 0)
 		if errno == unix.EINTR {
 			continue
 		}
 		if errno != 0 {
-			break
+			next++ // The other clients may be reachable.
+			continue
 		}
-		sent += int(k)
+		sent, next = sent+int(k), next+int(k)
 	}
 	return sent
 }

@@ -321,16 +321,13 @@ func (p *packets) trustSilence(f *flow) {
 	f.pool.Stood(f.pick.server, 0, f.dialed)
 }
 
-// heard records n datagrams from the server, which are in p.loop.in.
+// heard records n datagrams from the server.
 func (p *packets) heard(f *flow, n int) {
 	f.waits.forget(&p.spare)
 	f.responses += n
 	if !f.stood {
 		f.stood = true
 		f.pool.Stood(f.pick.server, 0, p.clock)
-	}
-	for i := range n {
-		f.bytesOut += int64(len(p.loop.in.datagram(i)))
 	}
 }
 

@@ -101,13 +101,7 @@ func (l *packetLoop) round(events []unix.EpollEvent) {
 			p.leave()
 		}
 	}
-	for _, e := range events {
-		if p := l.sockets[int(e.Fd)]; p != nil && p.active && e.Pad != wakeSlot {
-			p.enter(l)
-			p.event(int(e.Pad))
-			p.leave()
-		}
-	}
+	l.serve(events)
 	end, busy := clock.Now(), len(l.active)
 	readers := l.active[:0]
 	for _, p := range l.active {
@@ -124,6 +118,24 @@ func (l *packetLoop) round(events []unix.EpollEvent) {
 	}
 	clear(l.active)
 	l.active = l.active[:0]
+}
+
+// serve handles the events of sockets. Successive events of a lane share one turn, so that their answers are sent together.
+func (l *packetLoop) serve(events []unix.EpollEvent) {
+	for len(events) > 0 {
+		n := 1
+		for n < len(events) && events[n].Fd == events[0].Fd {
+			n++
+		}
+		if p := l.sockets[int(events[0].Fd)]; p != nil && p.active {
+			p.enter(l)
+			for _, e := range events[:n] {
+				p.event(int(e.Pad))
+			}
+			p.leave()
+		}
+		events = events[n:]
+	}
 }
 
 // socket returns the socket of an event. It is nil if the socket has left the loop.

@@ -32,8 +32,9 @@ type port struct {
 	nextWarn  atomic.Int64                      // No eviction is logged before this time.
 
 	// Only the reader's loop uses these fields.
-	drops uint32 // The kernel had dropped this many datagrams at the last full batch.
-	lanes lanes
+	drops   uint32 // The kernel had dropped this many datagrams at the last full batch.
+	singles int    // This many more reads take only one datagram.
+	lanes   lanes
 }
 
 // packets is a lane: it has the flows of a port, or a share of them. Fields without a comment on locking
@@ -68,6 +69,7 @@ type packets struct {
 	clock     time.Duration // the same time by package clock, for the pools
 	worked    time.Duration // length of the rounds with this lane since the last review
 	forwarded uint64        // These datagrams are not in d.Forwarded yet, which all loops share.
+	answers   int           // This many wait in the loop's batch. None does between turns.
 	taken     queue         // It is empty, and replaces queue when that is taken.
 	spare     spareRoom
 	resting   restingSockets
@@ -77,10 +79,11 @@ type packets struct {
 }
 
 const (
-	wakeSlot   = 0
-	socketSlot = 1
-	firstSlot  = 2
-	maxBatches = 4 // to read from one socket before the others have their turn
+	wakeSlot    = 0
+	socketSlot  = 1
+	firstSlot   = 2
+	maxBatches  = 4 // to read from one socket before the others have their turn
+	mostSingles = 3 // reads of one datagram between two tries of a batch
 )
 
 // newPort returns the reader of a new port.
@@ -118,7 +121,10 @@ func (p *packets) enter(l *packetLoop) {
 }
 
 // leave ends the turn.
-func (p *packets) leave() { p.turn.Unlock() }
+func (p *packets) leave() {
+	p.sendAnswers()
+	p.turn.Unlock()
+}
 
 // listen starts or stops reading from clients.
 func (p *packets) listen(on bool) {
@@ -287,6 +293,7 @@ func (p *packets) runPosted() {
 
 func (p *packets) event(slot int) {
 	switch slot {
+	case wakeSlot:
 	case socketSlot:
 		p.fromClients()
 	default:
@@ -305,9 +312,10 @@ func (p *packets) fromClients() {
 	if p.deaf || p.owner == nil && p.held() {
 		return // another process reads, or another acceptor is about to start
 	}
+	p.sendAnswers() // They are in the batch.
 	defer p.lanes.wake()
 	for batch := range maxBatches {
-		n, errno := p.loop.in.receive(p.fd, true)
+		n, errno := p.receive(p.loop.in)
 		if errno != 0 {
 			return // no datagram, or a temporary error
 		}
@@ -327,6 +335,20 @@ func (p *packets) fromClients() {
 		}
 	}
 	p.loop.behind = true
+}
+
+// receive reads datagrams from clients. While they arrive one by one, it uses the cheaper call for a single datagram, and
+// tries a batch only now and then. Epoll reports the socket again if more are waiting.
+func (p *port) receive(in *batch) (int, unix.Errno) {
+	if p.singles > 0 {
+		p.singles--
+		return in.receiveFrom(p.fd)
+	}
+	n, errno := in.receive(p.fd, 0, true)
+	if n == 1 && in.controls[0].size() == 0 {
+		p.singles = mostSingles
+	}
+	return n, errno
 }
 
 // fromClient forwards a datagram that belongs to this lane.
@@ -377,11 +399,14 @@ func (p *packets) toServer(f *flow, b []byte) {
 	p.counted(f)
 }
 
-// fromServer forwards the server's answers. They are sent from the address to
+// fromServer collects the server's answers for sendAnswers. They are sent from the address to
 // which the client had sent.
 func (p *packets) fromServer(f *flow) {
+	in := p.loop.in
 	for range maxBatches {
-		n, errno := p.receiveAnswers(f)
+		// If one answer is due, only one is read. Should there be more, epoll reports the socket again.
+		at, one := p.answers, f.requests == f.responses+1
+		n, errno := in.receiveAnswers(f.fd, at, one)
 		if errno != 0 {
 			if gone(errno) {
 				p.move(f, errno)
@@ -394,23 +419,29 @@ func (p *packets) fromServer(f *flow) {
 		}
 		p.touch(f)
 		p.heard(f, n)
-		sent := p.loop.in.reply(p.fd, n, &f.key.client, &f.key.local)
-		if p.forwarded += uint64(sent); sent < n {
-			p.d.Dropped.Add(uint64(n - sent))
+		for i := at; i < at+n; i++ {
+			in.from[i], in.controls[i] = f.key.client, f.key.local
+			f.bytesOut += int64(len(in.datagram(i)))
 		}
-		if !p.counted(f) || n < batchSize {
+		if p.answers += n; p.answers == batchSize {
+			p.sendAnswers()
+		}
+		if !p.counted(f) || one || at+n < batchSize {
 			return
 		}
 	}
 }
 
-// receiveAnswers reads the server's datagrams. If one answer is due, it reads only one. Should there be more,
-// epoll reports the socket again.
-func (p *packets) receiveAnswers(f *flow) (int, unix.Errno) {
-	if f.requests == f.responses+1 {
-		return p.loop.in.receiveOne(f.fd)
+// sendAnswers sends the answers that were collected, with one system call for several flows.
+func (p *packets) sendAnswers() {
+	if p.answers == 0 {
+		return
 	}
-	return p.loop.in.receive(f.fd, false)
+	sent := p.loop.in.reply(p.fd, p.answers)
+	if p.forwarded += uint64(sent); sent < p.answers {
+		p.d.Dropped.Add(uint64(p.answers - sent))
+	}
+	p.answers = 0
 }
 
 // gone reports whether an error means that the server cannot be reached, as
