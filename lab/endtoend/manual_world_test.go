@@ -43,10 +43,13 @@ func (r *reader) read(file string) string {
 // listen opens a TCP port on a machine until the test ends.
 func (r *reader) listen(machine, address string) (socket net.Listener) {
 	r.t.Helper()
-	var err error
-	if lost := r.inNetworkOf(machine, func() { socket, err = net.Listen("tcp", address) }); lost != nil || err != nil {
-		r.t.Fatal(lost, err)
-	}
+	// A killed process leaves its namespace with its first thread, but closes its sockets only with its last.
+	r.await(address+" on "+machine+" to be free", func() (err error) {
+		if lost := r.inNetworkOf(machine, func() { socket, err = net.Listen("tcp", address) }); lost != nil {
+			r.t.Fatal(lost)
+		}
+		return err
+	})
 	r.t.Cleanup(func() { _ = socket.Close() })
 	return socket
 }
