@@ -11,7 +11,7 @@ import { notify } from "./notices.js";
 import { overview } from "./overview.js";
 import { trouble } from "./parts.js";
 import { drawLines, light } from "./picture.js";
-import { arrive, place, resetPlace, restoreScroll, setSetting, settingsOf } from "./place.js";
+import { arrive, place, resetPlace, restoreScroll, savePosition, setSetting, settingsOf } from "./place.js";
 import { pool, servers } from "./servers.js";
 import { listener, node, router, vip } from "./things.js";
 import { traffic } from "./traffic.js";
@@ -52,6 +52,7 @@ function subscribe() {
 
 function show() {
   if (!user) return;
+  savePosition();
   const { tab, name, view, settings } = opened(), data = feed.answers, fresh = freshness(feed.polls);
   const title = typeof view.title === "function" ? view.title(name) : view.title;
   document.title = `${fresh.silent ? "No answer – " : ""}${title} – Pharos`;

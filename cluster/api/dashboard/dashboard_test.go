@@ -144,7 +144,7 @@ func TestFindingAServer(t *testing.T) {
 	value[string](t, ctx, `(scrollTo(0, 1500), location.hash = "#/history")`)
 	sees(t, ctx, "main", "Version 3")
 	value[bool](t, ctx, "(history.back(), true)")
-	await(t, ctx, "scrollY === 1500")
+	await(t, ctx, "Math.abs(scrollY - 1500) < 200") // The browser moves with a warning that appears above.
 
 	node.set(Path+"session", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodDelete {

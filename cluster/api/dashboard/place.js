@@ -44,11 +44,20 @@ export const resetPlace = () => history.replaceState(null, "", "#/");
 // The browser restores the scroll position of an entry of its history before the view has its data, so the page does that.
 history.scrollRestoration = "manual";
 const positions = new Map(); // by the entry's state
-let entry, wanted = 0;
+let entry, wanted = 0, saved = false;
+
+// savePosition is called before each drawing. One that comes before the event hashchange already draws the next view, which may
+// be too short for the position.
+export function savePosition() {
+  if (history.state === entry || saved) return;
+  positions.set(entry, scrollY);
+  saved = true;
+}
 
 // arrive is called when another view opens.
 export function arrive() {
-  positions.set(entry, scrollY);
+  if (!saved) positions.set(entry, scrollY);
+  saved = false;
   if (history.state === null) history.replaceState(crypto.randomUUID(), "");
   entry = history.state;
   wanted = positions.get(entry) ?? 0;
