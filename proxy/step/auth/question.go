@@ -21,7 +21,7 @@ import (
 type question struct {
 	remote   step.Remote
 	start    string       // the request line and Host
-	facts    []fact       // those that no configured header replaces
+	facts    []*fact      // those that no configured header replaces; pointers, since reflect.DeepEqual tells all functions apart
 	own      []textHeader // the configured headers
 	reserved []string     // The client must not supply these fields, in any spelling.
 }
@@ -32,7 +32,7 @@ type fact struct {
 	append func(dst []byte, r step.Request) []byte
 }
 
-var facts = []fact{
+var facts = []*fact{
 	{"X-Forwarded-Method", appendMethod},
 	{"X-Forwarded-Proto", func(dst []byte, r step.Request) []byte { return append(dst, r.Origin().Scheme()...) }},
 	{"X-Forwarded-Host", func(dst []byte, r step.Request) []byte { return r.Origin().AppendAuthority(dst) }},
