@@ -58,17 +58,27 @@ func keysAt(url string) *keySet {
 
 // current returns the keys, and when they were fetched. It fails only if no fetch has ever succeeded.
 func (s *keySet) current() ([]jose.JSONWebKey, time.Time, error) {
+	if keys, fetched, ok := s.ready(); ok {
+		return keys, fetched, nil
+	}
+	_, err, _ := s.flight.Do("", s.fetch)
 	keys, fetched := s.cached()
+	if fetched.IsZero() {
+		return nil, fetched, err
+	}
+	return keys, fetched, nil
+}
+
+// ready is like current, but reports false instead of waiting for a fetch.
+func (s *keySet) ready() (keys []jose.JSONWebKey, fetched time.Time, ok bool) {
+	keys, fetched = s.cached()
 	switch {
 	case fetched.IsZero() || s.neglected():
-		_, err, _ := s.flight.Do("", s.fetch)
-		if keys, fetched = s.cached(); fetched.IsZero() {
-			return nil, fetched, err
-		}
+		return nil, time.Time{}, false
 	case time.Since(fetched) > refreshEvery:
 		s.flight.DoChan("", s.fetch) // the cached keys stay in use meanwhile
 	}
-	return keys, fetched, nil
+	return keys, fetched, true
 }
 
 // newerThan fetches the keys for a token that fits none of those of the given time. It returns nil if there are no newer ones.

@@ -2,7 +2,6 @@ package auth
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
 	"maps"
 	"slices"
@@ -24,6 +23,8 @@ type JWT struct {
 	login
 	keys       *keySet           // the issuer's keys at the address Keys
 	configured []jose.JSONWebKey // the PublicKeys or the Secrets
+
+	headers tokenHeaders
 
 	mu     sync.Mutex
 	proven map[credentials]identity
@@ -77,18 +78,14 @@ func (j *JWT) Request(r step.Request) step.Result {
 	if known && time.Now().Before(who.until) {
 		return who.result()
 	}
-	text := string(token)
-	if len(j.Secrets) > 0 && len(token) <= maxOnLoop {
-		return j.check(text, c, func(work func()) bool { work(); return true })
+	v := &verification{step: j, text: string(token), credentials: c}
+	if len(token) <= maxOnLoop {
+		if result, done := v.onLoop(); done {
+			return result
+		}
 	}
-	return await(func(ctx context.Context) step.Result {
-		return j.check(text, c, func(work func()) bool { return withCPU(ctx, work) })
-	})
+	return await(v.offLoop)
 }
-
-// maxOnLoop is the length of the longest token whose HMAC is verified on the event loop. That takes less time than the way
-// to another thread and back.
-const maxOnLoop = 4 << 10
 
 // tokenOf returns a view of the token of a request, if it has one. It looks in only one place.
 func (j *JWT) tokenOf(r step.Request) []byte {
@@ -122,68 +119,6 @@ func (j *JWT) places(fields []http1.Field) (n int) {
 }
 
 func (who identity) result() step.Result { return step.Result{User: who.user, RequestEdits: who.edits} }
-
-// check verifies a token that is not cached. run calls the work that needs CPU time, or reports false.
-func (j *JWT) check(token string, c credentials, run func(work func()) bool) step.Result {
-	algorithms := withPublicKeys
-	if len(j.Secrets) > 0 {
-		algorithms = withSecrets
-	}
-	parsed, err := jose.ParseSignedCompact(token, algorithms)
-	if err != nil {
-		return tokenErrorOf(err).result()
-	}
-	keys, fetched, err := j.candidates()
-	if err != nil {
-		return noAnswer(err)
-	}
-	var who identity
-	var why tokenError
-	verify := func() { who, why = j.verify(parsed, keys) }
-	done := run(verify)
-	// The issuer may have a new key, with a new ID, with the ID of an old one, or with none.
-	if done && j.Keys != "" && (why == unknownKey || why == wrongAlgorithm || why == wrongSignature) {
-		if keys = j.keys.newerThan(fetched); keys != nil {
-			done = run(verify)
-		}
-	}
-	switch {
-	case !done:
-		return step.Result{Refusal: tooMany}
-	case why != "":
-		return why.result()
-	}
-	j.remember(c, who)
-	return who.result()
-}
-
-// candidates returns the keys that may have signed a token, and when they were fetched.
-func (j *JWT) candidates() (keys []jose.JSONWebKey, fetched time.Time, err error) {
-	if j.Keys != "" {
-		return j.keys.current()
-	}
-	return j.configured, time.Time{}, nil
-}
-
-// verify returns the user of a token that one of the keys has signed. Configured keys have no IDs, so all of them are tried.
-func (j *JWT) verify(token *jose.JSONWebSignature, keys []jose.JSONWebKey) (identity, tokenError) {
-	header, why := &token.Signatures[0].Header, unknownKey
-	for _, key := range keys {
-		switch {
-		case j.Keys != "" && header.KeyID != "" && key.KeyID != header.KeyID:
-		case key.Algorithm != "" && key.Algorithm != header.Algorithm:
-			if why == unknownKey {
-				why = wrongAlgorithm
-			}
-		default:
-			if payload, err := token.Verify(key); err == nil {
-				return j.identify(payload)
-			}
-			why = wrongSignature
-		}
-	}
-	return identity{}, why
-}
 
 // identify checks the claims of a token whose signature has been verified, and returns its user.
 func (j *JWT) identify(payload []byte) (identity, tokenError) {

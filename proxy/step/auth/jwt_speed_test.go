@@ -1,7 +1,11 @@
 package auth
 
 import (
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/rsa"
 	"fmt"
 	"reflect"
 	"strings"
@@ -50,15 +54,81 @@ func TestOnlyShortHMACTokensAreVerifiedOnTheEventLoop(t *testing.T) {
 	}
 }
 
+func TestOnlyQuickKeysAreTriedOnTheEventLoop(t *testing.T) {
+	ec := func(c elliptic.Curve) crypto.Signer { return must(ecdsa.GenerateKey(c, rand.Reader)) }
+	p256 := ec(elliptic.P256())
+	for _, tt := range []struct {
+		name      string
+		algorithm jose.SignatureAlgorithm
+		keys      []crypto.Signer // The last one signs.
+		slow      bool
+	}{
+		{"RSA-2048", jose.RS256, []crypto.Signer{must(rsa.GenerateKey(rand.Reader, 2048))}, false},
+		{"RSA-3072", jose.RS256, []crypto.Signer{must(rsa.GenerateKey(rand.Reader, 3072))}, true},
+		{"P-256", jose.ES256, []crypto.Signer{p256}, false},
+		{"P-384", jose.ES384, []crypto.Signer{ec(elliptic.P384())}, true},
+		{"two keys", jose.ES256, []crypto.Signer{ec(elliptic.P256()), p256}, false},
+		{"three keys", jose.ES256, []crypto.Signer{ec(elliptic.P256()), ec(elliptic.P256()), p256}, true},
+	} {
+		claims := map[string]any{"sub": "ann", "exp": time.Now().Add(time.Hour).Unix()}
+		if who, slow := ask(t, trusting(tt.keys...), token(t, "", tt.algorithm, tt.keys[len(tt.keys)-1], claims)); who != "ann" || slow != tt.slow {
+			t.Errorf("%s: %s, waited %v", tt.name, who, slow)
+		}
+	}
+}
+
+// Each token is a valid one with one byte changed, removed or added, or with a part of another valid token.
+func TestACachedHeaderChangesNoVerdict(t *testing.T) {
+	key, stranger := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)), must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+	sign := func(id, user string, key any) string {
+		return token(t, id, jose.ES256, key, map[string]any{"sub": user, "exp": time.Now().Add(time.Hour).Unix()})
+	}
+	ann, bob, forged := sign("a", "ann", key), sign("a", "bob", key), sign("b", "eve", stranger)
+	a, b := strings.Split(ann, "."), strings.Split(bob, ".")
+	tokens := []string{
+		bob, forged, sign("a", "eve", stranger), a[0], a[0] + ".", a[0] + "..", a[0] + ".." + a[2], ann + ".", ann + "=",
+		a[0] + "." + b[1], a[0] + "." + b[1] + ".", a[0] + "." + b[1] + "." + a[2], a[0] + "." + a[1] + "." + b[2],
+	}
+	for i := len("Bearer "); i < len(bob); i++ {
+		tokens = append(tokens, bob[:i]+"A"+bob[i+1:], bob[:i]+bob[i+1:], bob[:i]+"."+bob[i:])
+	}
+	warm := trusting(key)
+	if who, _ := ask(t, warm, ann); who != "ann" || warm.headers.added.Load() != 1 {
+		t.Fatalf("%s, with %d cached headers", who, warm.headers.added.Load())
+	}
+	for _, text := range tokens {
+		got, want := warm.Request(request{authorization: text}), trusting(key).Request(request{authorization: text})
+		if !reflect.DeepEqual(got, want) || want.User != "" && want.User != "bob" {
+			t.Errorf("%s: %+v, want %+v", text, got, want)
+		}
+	}
+	if header, _, _ := strings.Cut(forged[len("Bearer "):], "."); warm.headers.find(header) != nil {
+		t.Error("the header of a forged token is cached")
+	}
+}
+
 func BenchmarkNewTokens(b *testing.B) {
 	secret := rand.Text() + rand.Text()
-	signer := must(jose.NewSigner(jose.SigningKey{Algorithm: jose.HS256, Key: []byte(secret)}, (&jose.SignerOptions{}).WithType("JWT")))
-	for _, groups := range []int{0, 50} {
-		b.Run(fmt.Sprint(groups, " groups"), func(b *testing.B) {
+	for _, bb := range []struct {
+		algorithm jose.SignatureAlgorithm
+		key       any
+		groups    int
+	}{
+		{jose.HS256, []byte(secret), 0},
+		{jose.HS256, []byte(secret), 50},
+		{jose.RS256, must(rsa.GenerateKey(rand.Reader, 2048)), 0},
+		{jose.ES256, must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)), 0},
+	} {
+		b.Run(fmt.Sprintf("%s/%d groups", bb.algorithm, bb.groups), func(b *testing.B) {
 			j := NewJWT(config.JWTAuth{Secrets: map[string]config.Secret{"a": config.Secret(secret)}, Claim: "sub", Audience: []string{"shop"}}, "X-User")
+			if key, ok := bb.key.(crypto.Signer); ok {
+				j = trusting(key)
+				j.Audience = []string{"shop"}
+			}
+			signer := must(jose.NewSigner(jose.SigningKey{Algorithm: bb.algorithm, Key: bb.key}, (&jose.SignerOptions{}).WithType("JWT")))
 			r := request{authorization: "Bearer " + must(jwt.Signed(signer).Claims(map[string]any{
 				"iss": "https://login.example", "aud": "shop", "sub": "ann", "exp": time.Now().Add(time.Hour).Unix(),
-				"groups": strings.Fields(strings.Repeat("/departments/team-10 ", groups)),
+				"groups": strings.Fields(strings.Repeat("/departments/team-10 ", bb.groups)),
 			}).Serialize())}
 			b.ReportAllocs()
 			for b.Loop() {
@@ -73,4 +143,13 @@ func BenchmarkNewTokens(b *testing.B) {
 			}
 		})
 	}
+}
+
+// trusting returns a step that has the public halves of some keys.
+func trusting(keys ...crypto.Signer) *JWT {
+	j := NewJWT(config.JWTAuth{Claim: "sub"}, "X-User")
+	for _, key := range keys {
+		j.configured = append(j.configured, jose.JSONWebKey{Key: key.Public()})
+	}
+	return j
 }
