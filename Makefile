@@ -68,8 +68,8 @@ bench: deps-lab deps-bench build build-bench bin/peers ## CPU time compared with
 	@bin/pharos-bench proxy --peers $(CURDIR)/bin/peers --interleave $(if $(CHECK),--check) $(if $(RECORD),--record lab/bench/goal/ratios.txt)
 bench-failover: deps-lab deps-failover build build-bench ## failovers compared with keepalived and FRR; CHECK=1 fails on a missed goal
 	@bin/pharos-bench failover $(if $(CHECK),--check)
-bench-idle: deps-lab deps-failover build build-bench ## an idle node compared with HAProxy, keepalived and BIRD; CHECK=1 as above
-	@bin/pharos-bench idle $(if $(CHECK),--check)
+bench-idle: deps-lab deps-failover build build-bench ## an idle node compared with HAProxy, keepalived and BIRD; CHECK=1 and RECORD=1 as for bench
+	@bin/pharos-bench idle $(if $(CHECK),--check) $(if $(RECORD),--record lab/bench/goal/ratios.txt)
 bench-l4: deps-lab deps-failover build build-bench ## a forwarded connection compared with nftables and HAProxy; CHECK=1 and RECORD=1 as for bench
 	@bin/pharos-bench l4 $(if $(CHECK),--check) $(if $(RECORD),--record lab/bench/goal/ratios.txt)
 bench-million: build build-bench ## one node holds COUNT idle connections (default 1000000), in a virtual machine if necessary

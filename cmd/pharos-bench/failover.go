@@ -137,6 +137,7 @@ func newIdleCommand(pharos *string) *cobra.Command {
 	var (
 		o      failover.IdleOptions
 		check  bool
+		record string
 		output format
 	)
 	cmd := &cobra.Command{
@@ -145,7 +146,8 @@ func newIdleCommand(pharos *string) *cobra.Command {
 		Long: `This benchmark brings up two labs without traffic. Pharos runs in one. In the other,
 HAProxy checks the same servers, keepalived exchanges heartbeats, and BIRD
 announces the same VIPs with BFD. It prints the CPU time of a node's processes,
-with one VIP and with 200. It needs Debian's haproxy, keepalived and bird2.`,
+with one VIP and with 200. Each ratio has a goal and a recorded value, in
+lab/bench/goal/ratios.txt. It needs Debian's haproxy, keepalived and bird2.`,
 		Example: "  pharos-bench idle\n  pharos-bench idle --rounds 30 --check",
 		Args:    cli.Args(0, 0, "no arguments"),
 	}
@@ -161,11 +163,15 @@ with one VIP and with 200. It needs Debian's haproxy, keepalived and bird2.`,
 		if err != nil {
 			return err
 		}
-		return output.show(cmd.OutOrStdout(), report, check && len(report.Faults) > 0)
+		if err := output.show(cmd.OutOrStdout(), report, false); err != nil {
+			return err
+		}
+		return conclude(record, report.Ratios(), check && len(report.Faults) > 0)
 	})
 	flags := cmd.Flags()
 	flags.IntVar(&o.Rounds, "rounds", 9, "number of one-second rounds; the median is reported")
-	flags.BoolVar(&check, "check", false, "exit with an error if a figure falls short of the goal")
+	flags.BoolVar(&check, "check", false, "exit with an error if a measurement fails, or a ratio is worse than the recorded one by more than the noise")
+	flags.StringVar(&record, "record", "", "write the ratios into the table in `FILE`, such as lab/bench/goal/ratios.txt")
 	flags.StringVar(&o.Lab, "name", "idle", "name of the lab, if several are running")
 	output.add(cmd)
 	return cmd

@@ -14,6 +14,19 @@ import (
 // errFails is the error of --check in the benchmarks that have recorded ratios.
 var errFails = errors.New("a measurement failed, or is worse than its recorded ratio")
 
+// conclude records the ratios in a file, unless its name is empty, and returns errFails if --check has failed.
+func conclude(file string, ratios map[string]goal.Ratio, fails bool) error {
+	if file != "" {
+		if err := goal.Record(file, ratios); err != nil {
+			return err
+		}
+	}
+	if fails {
+		return errFails
+	}
+	return nil
+}
+
 func newL4Command(pharos *string) *cobra.Command {
 	var (
 		o             l4.Options
@@ -53,15 +66,7 @@ programs. It needs root, and Debian's haproxy, nftables and iproute2.`,
 			if err := output.show(cmd.OutOrStdout(), report, false); err != nil {
 				return err
 			}
-			if record != "" {
-				if err := goal.Record(record, report.Ratios); err != nil {
-					return err
-				}
-			}
-			if check && len(report.Faults) > 0 {
-				return errFails
-			}
-			return nil
+			return conclude(record, report.Ratios, check && len(report.Faults) > 0)
 		},
 	}
 	flags := cmd.Flags()

@@ -110,7 +110,7 @@ func TestEachRecordedRatioHasItsCase(t *testing.T) {
 	}
 	names := Names()
 	for name := range goals {
-		if !slices.Contains(names, name) && !strings.HasPrefix(name, "l4-") {
+		if !slices.Contains(names, name) && !strings.HasPrefix(name, "l4-") && !strings.HasPrefix(name, goal.Idle) {
 			t.Errorf("there is no case %s", name)
 		}
 	}

@@ -6,12 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"os/exec"
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/pharos-lb/pharos/lab/bench/goal"
 )
 
 // This file compares proxies more precisely than whole turns can. The speed of a shared machine changes from second to
@@ -116,17 +117,11 @@ func alternate(lanes []lane, d time.Duration) ([]Sample, error) {
 // paired returns the geometric mean of the ratios of CPU time per unit in each round, and its standard error. The error is 0
 // after one round.
 func paired(ours, theirs []Sample) (mean, standardError float64) {
-	n := float64(len(ours))
-	var sum, squares float64
+	ratios := make([]float64, len(ours))
 	for i := range ours {
-		x := math.Log(ratio(ours[i].PerUnit(), theirs[i].PerUnit()))
-		sum, squares = sum+x, squares+x*x
+		ratios[i] = ratio(ours[i].PerUnit(), theirs[i].PerUnit())
 	}
-	mean = math.Exp(sum / n)
-	if n < 2 {
-		return mean, 0
-	}
-	return mean, mean * math.Sqrt(max(0, squares-sum*sum/n)/(n-1)/n)
+	return goal.Mean(ratios)
 }
 
 // valve pauses and resumes a load, whose connections stay open meanwhile. The zero value lets the load run.

@@ -30,15 +30,15 @@ func TestIdleNodesBesideOthers(t *testing.T) {
 	}
 	missed := 0
 	for _, row := range report.Rows {
-		if row.Pharos.Median <= 0 || row.Peers.Median <= 0 {
-			t.Errorf("somebody took no time at all: %+v", row)
+		if row.Ratio == nil {
+			t.Fatalf("somebody took no time at all: %+v", row)
 		}
-		if row.Pharos.Median > row.Goal {
+		if row.Ratio.Value > row.Goal {
 			missed++
 		}
 	}
-	if missed != len(report.Faults) {
-		t.Errorf("%d rows miss their goal, and the report says %q", missed, report.Faults)
+	if missed != len(report.Missed) {
+		t.Errorf("%d rows miss their goal, and the report says %q", missed, report.Missed)
 	}
 	for _, lab := range []string{name + "-pharos", name + "-peers"} {
 		if _, err := netns.Open(lab); err == nil {

@@ -125,19 +125,19 @@ func (f Fault) after() Row {
 // be 0 after a fault and in a planned stop. The other rows are compared by the gap.
 func (r Row) counts() bool { return slices.Contains([]Row{Row(Stop), Back, Heal}, r) }
 
-// goal is the value that Pharos must reach in its worst turn.
-type goal struct {
+// target is the value that Pharos must reach in its worst turn.
+type target struct {
 	gap    time.Duration // longest gap, unless the row counts
 	failed int           // largest number of failed connections, if it does
 }
 
 // goals returns the goal of a contender in a row. Only Pharos has goals.
-func goals(c Contender, r Row) (goal, bool) {
+func goals(c Contender, r Row) (target, bool) {
 	if !c.Ours {
-		return goal{}, false
+		return target{}, false
 	}
 	if r.counts() {
-		return goal{}, c.Segment || r != Heal
+		return target{}, c.Segment || r != Heal
 	}
 	gaps := map[Row]time.Duration{Row(Kill): 120, Row(Silence): 250, Row(Link): 120, Row(Freeze): 250}
 	if c.Segment {
@@ -152,5 +152,5 @@ func goals(c Contender, r Row) (goal, bool) {
 		gaps[Row(Silence)] = 250
 	}
 	gap, ok := gaps[r]
-	return goal{gap: gap * time.Millisecond}, ok
+	return target{gap: gap * time.Millisecond}, ok
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/lab/bench"
+	"github.com/pharos-lb/pharos/lab/bench/goal"
 	"github.com/pharos-lb/pharos/lab/deploy"
 	"github.com/pharos-lb/pharos/lab/netns"
 	"github.com/pharos-lb/pharos/lab/topo"
@@ -33,8 +34,8 @@ func (o IdleOptions) Validate() error {
 	return nil
 }
 
-// idleCases are the sizes that are measured, with the share of a core that Pharos may take, in percent.
-var idleCases = []IdleRow{{VIPs: 1, Goal: 2}, {VIPs: 200, Goal: 3}}
+// idleCases are the sizes that are measured.
+var idleCases = []IdleRow{{Case: goal.Idle + "1-vip", VIPs: 1}, {Case: goal.Idle + "200-vips", VIPs: 200}}
 
 const (
 	idleTurn   = time.Second
@@ -47,12 +48,16 @@ func RunIdle(ctx context.Context, o IdleOptions) (*IdleReport, error) {
 	if err := errors.Join(o.Validate(), missing(map[string]string{"haproxy": "haproxy", "keepalived": "keepalived", birdDaemon: "bird2"})); err != nil {
 		return nil, err
 	}
+	table, err := goal.CheckedIn()
+	if err != nil {
+		return nil, err
+	}
 	r := &IdleReport{Schema: schema, Rounds: o.Rounds, Load: loadAverage()}
 	for _, row := range idleCases {
 		if err := o.measure(ctx, &row); err != nil {
 			return nil, fmt.Errorf("measure %s: %w", row.name(), err)
 		}
-		r.add(row)
+		r.add(row, table.Of(row.Case))
 	}
 	return r, nil
 }
@@ -160,15 +165,18 @@ type IdleReport struct {
 	Rounds int       `json:"rounds"`
 	Load   string    `json:"load"` // load average of one minute, at the start
 	Rows   []IdleRow `json:"rows"`
-	Faults []string  `json:"faults"` // where Pharos misses its goals
+	Faults []string  `json:"faults"` // regressions, and failed measurements
+	Missed []string  `json:"missed_goals,omitempty"`
 }
 
 // IdleRow is what a node with some VIPs takes.
 type IdleRow struct {
-	VIPs   int     `json:"vips"`
-	Pharos Share   `json:"pharos"`
-	Peers  Share   `json:"peers"` // HAProxy, keepalived and BIRD together
-	Goal   float64 `json:"goal"`  // for Pharos
+	Case   string      `json:"case"` // its name in the table of goals
+	VIPs   int         `json:"vips"`
+	Pharos Share       `json:"pharos"`
+	Peers  Share       `json:"peers"`           // HAProxy, keepalived and BIRD together
+	Ratio  *goal.Ratio `json:"ratio,omitempty"` // nil: the measurement failed
+	Goal   float64     `json:"ratio_goal"`
 }
 
 // Share is CPU time, in percent of a core.
@@ -189,15 +197,40 @@ func (s Share) String() string {
 }
 
 // add adds a row that has its turns, and judges it.
-func (r *IdleReport) add(row IdleRow) {
+func (r *IdleReport) add(row IdleRow, want goal.Row) {
 	for _, s := range []*Share{&row.Pharos, &row.Peers} {
 		sorted := slices.Sorted(slices.Values(s.Turns))
 		s.Median = (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 	}
-	r.Rows = append(r.Rows, row)
-	if row.Pharos.Median > row.Goal {
-		r.Faults = append(r.Faults, fmt.Sprintf("with %s, Pharos takes %.2f %% of a core, and the goal is %g %%", row.name(), row.Pharos.Median, row.Goal))
+	row.Goal = want.Goal
+	if min(slices.Min(row.Pharos.Turns), slices.Min(row.Peers.Turns)) <= 0 {
+		r.Rows, r.Faults = append(r.Rows, row), append(r.Faults, row.Case+": one side took no CPU time in a round")
+		return
 	}
+	ratios := make([]float64, len(row.Pharos.Turns))
+	for i, ours := range row.Pharos.Turns {
+		ratios[i] = ours / row.Peers.Turns[i]
+	}
+	row.Ratio = &goal.Ratio{Peer: "haproxy+keepalived+bird"}
+	row.Ratio.Value, row.Ratio.Error = goal.Mean(ratios)
+	r.Rows = append(r.Rows, row)
+	if missed := want.Missed(*row.Ratio); missed != "" {
+		r.Missed = append(r.Missed, row.Case+": "+missed)
+	}
+	if worse := want.Regressed(*row.Ratio); worse != "" {
+		r.Faults = append(r.Faults, row.Case+": "+worse)
+	}
+}
+
+// Ratios returns the valid ratios, by case.
+func (r *IdleReport) Ratios() map[string]goal.Ratio {
+	ratios := map[string]goal.Ratio{}
+	for _, row := range r.Rows {
+		if row.Ratio != nil {
+			ratios[row.Case] = *row.Ratio
+		}
+	}
+	return ratios
 }
 
 // JSON writes the report for programs.
@@ -209,10 +242,17 @@ func (r *IdleReport) Table(out io.Writer) error {
 	fmt.Fprintf(w, "An idle node's CPU time in %% of a core: the median of %d turns, and their range. The load average was %s.\n\n", r.Rounds, r.Load)
 	fmt.Fprintln(w, "CASE\tPHAROS\tHAPROXY+KEEPALIVED+BIRD\tRATIO\tGOAL")
 	for _, row := range r.Rows {
-		fmt.Fprintf(w, "%s\t%v\t%v\t%.1f\t%g %%\n", row.name(), row.Pharos, row.Peers, row.Pharos.Median/row.Peers.Median, row.Goal)
+		ratio := "-"
+		if row.Ratio != nil {
+			ratio = fmt.Sprintf("%.2f ± %.2f", row.Ratio.Value, row.Ratio.Error)
+		}
+		fmt.Fprintf(w, "%s\t%v\t%v\t%s\t%g\n", row.Case, row.Pharos, row.Peers, ratio, row.Goal)
+	}
+	for _, missed := range r.Missed {
+		fmt.Fprintf(w, "misses the goal: %s\n", missed)
 	}
 	for _, fault := range r.Faults {
-		fmt.Fprintf(w, "\nmisses the goal: %s\n", fault)
+		fmt.Fprintf(w, "fails: %s\n", fault)
 	}
 	return w.Flush()
 }

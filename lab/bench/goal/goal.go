@@ -19,6 +19,10 @@ import (
 // Default is the goal of a case that the table does not list.
 const Default = 0.5
 
+// Idle starts the names of the cases without traffic. Only their goals may be above 1, up to 2, since the peers have no
+// replicated configuration and no self-check to keep running.
+const Idle = "idle-"
+
 // Ratio is the cost of Pharos divided by that of a peer.
 type Ratio struct {
 	Value float64 `json:"value"`
@@ -26,9 +30,24 @@ type Ratio struct {
 	Peer  string  `json:"peer"`
 }
 
+// Mean returns the geometric mean of the ratios of some rounds, and its standard error. The error is 0 after one round.
+func Mean(ratios []float64) (mean, standardError float64) {
+	n := float64(len(ratios))
+	var sum, squares float64
+	for _, r := range ratios {
+		x := math.Log(r)
+		sum, squares = sum+x, squares+x*x
+	}
+	mean = math.Exp(sum / n)
+	if n < 2 {
+		return mean, 0
+	}
+	return mean, mean * math.Sqrt(max(0, squares-sum*sum/n)/(n-1)/n)
+}
+
 // Row is what the table has for a case.
 type Row struct {
-	Goal     float64 // above 0, and at most 1; 0: the case has no goal
+	Goal     float64 // above 0, and at most 1 (but see Idle); 0: the case has no goal
 	Recorded *Ratio  // nil: no run was recorded
 }
 
@@ -73,7 +92,7 @@ func (r Row) Regressed(now Ratio) string {
 }
 
 const heading = `# The cost of Pharos divided by that of the best peer: CPU time or, for held connections, memory.
-# Edit the goals here. RECORD=1 makes "make bench" and "make bench-l4" rewrite the other columns.
+# Edit the goals here. RECORD=1 makes "make bench", "make bench-idle" and "make bench-l4" rewrite the other columns.
 `
 
 // Parse reads a table. Each line has a case and its goal or "-". It may continue with a ratio, its error and the peer.
@@ -84,16 +103,20 @@ func Parse(text string) (Table, error) {
 		if len(f) == 0 || strings.HasPrefix(f[0], "#") {
 			continue
 		}
-		row, ok := parseRow(f[1:])
+		most := 1.0
+		if strings.HasPrefix(f[0], Idle) {
+			most = 2
+		}
+		row, ok := parseRow(f[1:], most)
 		if _, twice := t[f[0]]; !ok || twice {
-			return nil, fmt.Errorf("invalid line %q in the table of ratios: want a new case, a goal of at most 1 or -, and optionally a ratio, its error and the peer", strings.TrimSpace(line))
+			return nil, fmt.Errorf("invalid line %q in the table of ratios: want a new case, a goal of at most %g or -, and optionally a ratio, its error and the peer", strings.TrimSpace(line), most)
 		}
 		t[f[0]] = row
 	}
 	return t, nil
 }
 
-func parseRow(f []string) (row Row, ok bool) {
+func parseRow(f []string, most float64) (row Row, ok bool) {
 	ok = len(f) == 1 || len(f) == 4
 	number := func(text string) float64 {
 		n, err := strconv.ParseFloat(text, 64)
@@ -102,7 +125,7 @@ func parseRow(f []string) (row Row, ok bool) {
 	}
 	if ok && f[0] != "-" {
 		row.Goal = number(f[0])
-		ok = ok && row.Goal > 0 && row.Goal <= 1
+		ok = ok && row.Goal > 0 && row.Goal <= most
 	}
 	if len(f) == 4 {
 		row.Recorded = &Ratio{Value: number(f[1]), Error: number(f[2]), Peer: f[3]}

@@ -48,7 +48,7 @@ func TestRecordingKeepsGoalsAndOtherCases(t *testing.T) {
 }
 
 func TestInvalidTables(t *testing.T) {
-	for _, text := range []string{"a", "a 1.1", "a 0", "a x", "a 1 0.5", "a 1 NaN 0 nginx", "a 1\na 1"} {
+	for _, text := range []string{"a", "a 1.1", "idle-a 2.1", "a 0", "a x", "a 1 0.5", "a 1 NaN 0 nginx", "a 1\na 1"} {
 		if _, err := Parse(text); err == nil {
 			t.Errorf("%q was accepted", text)
 		}
