@@ -23,7 +23,7 @@ type offload struct {
 	posted  bool // begin will be called
 	working int  // number of bytes that it works on
 	next    *job // This job has the bytes that have arrived meanwhile. It may be nil.
-	sent    *job // Without slow steps, this is the previous job, whose input may still wait for the throttle.
+	sent    *job // With a throttle, this is the previous job, whose input may still wait for the throttle.
 	ended   bool // the body is complete, and only the trailer follows
 	trailer []http1.Field
 
@@ -31,6 +31,10 @@ type offload struct {
 }
 
 func (a *offload) pending() int { return a.working + a.arrived() }
+
+// borrows reports whether the response takes a job from spareJobs for each piece. A throttled one has its own jobs,
+// since it would hold their large buffers for long.
+func (a *offload) borrows() bool { return a.throttle == nil }
 
 // arrived returns the number of bytes that the steps have not been given yet.
 func (a *offload) arrived() int {
@@ -99,8 +103,8 @@ func (a *offload) work() {
 func (a *offload) worked(j *job) {
 	x, out, last, refused := a.x, j.out, j.last, j.refused
 	a.busy, a.working = false, 0
-	if a.slow {
-		j.release()
+	if a.borrows() {
+		defer j.release() // The client's connection has copied the output by then.
 	} else {
 		j.in, a.sent = reclaimScratch(j.in), j
 	}
@@ -209,9 +213,15 @@ type job struct {
 // spareJobs keeps jobs for their buffers, which would otherwise be most of a compressed response's garbage.
 var spareJobs sync.Pool
 
+// maxSpareBuffer leaves room for the several reads that form one piece if the server is faster than the steps.
+const maxSpareBuffer = 1 << 20
+
 func newJob(of *offload) *job {
-	j, ok := spareJobs.Get().(*job)
-	if !ok {
+	var j *job
+	if of.borrows() {
+		j, _ = spareJobs.Get().(*job)
+	}
+	if j == nil {
 		j = new(job)
 		j.done = func() { j.of.worked(j) }
 	}
@@ -219,16 +229,26 @@ func newJob(of *offload) *job {
 	return j
 }
 
-// release gives the job to other responses. Nothing may have a view of its input any more.
+// release gives the job to other responses. Nothing may have a view of its buffers any more.
 func (j *job) release() {
-	*j = job{in: reclaimScratch(j.in), done: j.done}
-	spareJobs.Put(j)
+	if max(cap(j.in), cap(j.out)) <= maxSpareBuffer {
+		*j = job{in: j.in[:0], out: j.out[:0], done: j.done}
+		spareJobs.Put(j)
+	}
 }
 
 // run shows the piece to the steps, and returns the job to its loop.
 func (j *job) run() {
-	j.out, j.refused = j.of.p.response.Next(j.in, j.last)
+	j.transform()
 	j.of.loop.Post(j.done)
+}
+
+func (j *job) transform() {
+	if steps := j.of.p.response; j.of.borrows() {
+		j.out, j.refused = steps.Append(j.out[:0], j.in, j.last)
+	} else {
+		j.out, j.refused = steps.Next(j.in, j.last)
+	}
 }
 
 // jobQueue runs the jobs of all loops in their order. It starts few goroutines, so that the loops do not wait for a

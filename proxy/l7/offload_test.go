@@ -248,3 +248,62 @@ func TestBodiesWaitForAGoroutineAndStayApart(t *testing.T) {
 		r.loop.Run()
 	})
 }
+
+// copying is a slow step that changes nothing.
+type copying struct{}
+
+func (c copying) Request(step.Request) step.Result { return step.Result{Responder: c} }
+func (c copying) Response(*http1.Response) step.Response {
+	return step.Response{Body: c, Slow: true}
+}
+
+func (copying) Next(dst, piece []byte, _ bool) ([]byte, *step.Refusal) {
+	return append(dst, piece...), nil
+}
+
+func TestResponsesShareJobsButNotContent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig()
+		r.serve(func(s *frontend.Frontend) { s.Steps = []step.Step{copying{}} })
+		const letters, size = "XYZ", 40 << 10
+		var clients []*inmem.Peer
+		for range letters {
+			c := r.client()
+			c.Write(get)
+			r.loop.Run()
+			clients = append(clients, c)
+		}
+		for _, head := range []string{fmt.Sprintf("HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n", 3*size), "", ""} {
+			for i, letter := range letters {
+				r.server(t, i).Write(head + strings.Repeat(string(letter), size))
+				r.loop.Run()
+				synctest.Wait()
+			}
+		}
+		for r.w.inFlight.Load() > 0 {
+			synctest.Wait()
+			r.loop.Run()
+		}
+		for i, c := range clients {
+			if n := strings.Count(c.Read(), letters[i:i+1]); n != 3*size {
+				t.Errorf("client %d got %d of its %d bytes", i, n, 3*size)
+			}
+		}
+		r.settled(t)
+	})
+}
+
+func BenchmarkLongBodyInAJob(b *testing.B) {
+	piece, a := make([]byte, 16<<10), &offload{p: &effects{}, loop: newRig().loop, slow: true}
+	b.ReportAllocs()
+	for b.Loop() {
+		a.p.response.Add(copying{})
+		j := newJob(a)
+		for range 17 {
+			j.in = append(j.in, piece...)
+		}
+		j.transform()
+		j.release()
+		a.p.response.Reset()
+	}
+}

@@ -53,5 +53,15 @@ func (all Chain) Next(b []byte, last bool) ([]byte, *step.Refusal) {
 	return b, nil
 }
 
+// Append is like Next, but appends the result to the caller's buffer. The chain must not be empty.
+func (all Chain) Append(dst, b []byte, last bool) ([]byte, *step.Refusal) {
+	n := len(all) - 1
+	b, refused := all[:n].Next(b, last)
+	if refused != nil {
+		return dst, refused
+	}
+	return all[n].body.Next(dst, b, last)
+}
+
 // maxKept is the size of the largest buffer that Reset keeps.
 const maxKept = 16 << 10
