@@ -45,14 +45,12 @@ func BenchmarkBatch(b *testing.B) {
 		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
 		return u.Utime.Nano() + u.Stime.Nano()
 	}
+	var e encoder
 	b.ReportAllocs()
 	before := cpu()
 	for b.Loop() {
-		var spans []*tracepb.Span
-		for _, r := range batch {
-			spans = append(spans, spansOf(r, time.Hour)...)
-		}
-		m := &collectorpb.ExportTraceServiceRequest{ResourceSpans: []*tracepb.ResourceSpans{{ScopeSpans: []*tracepb.ScopeSpans{{Spans: spans}}}}}
+		spans := e.encode(batch, time.Hour).into(&tracepb.ScopeSpans{})
+		m := &collectorpb.ExportTraceServiceRequest{ResourceSpans: []*tracepb.ResourceSpans{{ScopeSpans: []*tracepb.ScopeSpans{spans}}}}
 		if _, err := to.send(context.Background(), m); err != nil {
 			b.Fatal(err)
 		}

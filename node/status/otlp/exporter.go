@@ -120,11 +120,14 @@ func (e *Exporter) Run(ctx context.Context, c Config) {
 }
 
 func (c *Config) resource() *resourcepb.Resource {
-	var a attributes
+	resource := &resourcepb.Resource{}
 	for name, value := range c.Resource {
-		a = a.text(name, value)
+		if value != "" {
+			text := &commonpb.AnyValue_StringValue{StringValue: validUTF8(value)}
+			resource.Attributes = append(resource.Attributes, &commonpb.KeyValue{Key: name, Value: &commonpb.AnyValue{Value: text}})
+		}
 	}
-	return &resourcepb.Resource{Attributes: a}
+	return resource
 }
 
 // run is an Exporter with one collector.
@@ -135,6 +138,7 @@ type run struct {
 	collector string
 	resource  *resourcepb.Resource
 	scope     *commonpb.InstrumentationScope
+	encoder   encoder
 }
 
 // empty sends what is in the queue. Once ctx has ended, it tries only once.
@@ -142,14 +146,11 @@ func (r *run) empty(ctx context.Context) {
 	for {
 		batch := r.from.Take()
 		if len(batch) == 0 {
+			r.encoder = encoder{} // An idle node keeps no buffer.
 			return
 		}
 		zero := time.Duration(time.Now().UnixNano()) - clock.Now()
-		var spans []*tracepb.Span
-		for _, one := range batch {
-			spans = append(spans, spansOf(one, zero)...)
-		}
-		r.deliver(ctx, spans)
+		r.deliver(ctx, r.encoder.encode(batch, zero))
 		if len(batch) < trace.Batch || r.life.Err() != nil {
 			return
 		}
@@ -157,16 +158,17 @@ func (r *run) empty(ctx context.Context) {
 }
 
 // deliver sends spans, in several messages if they are too many for one.
-func (r *run) deliver(ctx context.Context, spans []*tracepb.Span) {
+func (r *run) deliver(ctx context.Context, spans spans) {
 	m := &collectorpb.ExportTraceServiceRequest{ResourceSpans: []*tracepb.ResourceSpans{{
-		Resource: r.resource, ScopeSpans: []*tracepb.ScopeSpans{{Scope: r.scope, Spans: spans}},
+		Resource: r.resource, ScopeSpans: []*tracepb.ScopeSpans{spans.into(&tracepb.ScopeSpans{Scope: r.scope})},
 	}}}
-	if half := len(spans) / 2; half > 0 && proto.Size(m) > largest {
-		r.deliver(ctx, spans[:half])
-		r.deliver(ctx, spans[half:])
+	if spans.count > 1 && proto.Size(m) > largest {
+		first, second := spans.halves()
+		r.deliver(ctx, first)
+		r.deliver(ctx, second)
 		return
 	}
-	count := uint64(len(spans))
+	count := uint64(spans.count)
 	answer, err := r.persist(ctx, m)
 	switch {
 	case errors.As(err, new(busy)):

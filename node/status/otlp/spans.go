@@ -4,63 +4,45 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
-	commonpb "go.opentelemetry.io/proto/slim/otlp/common/v1"
 	tracepb "go.opentelemetry.io/proto/slim/otlp/trace/v1"
 
 	"github.com/pharos-lb/pharos/proxy/endpoint"
-	"github.com/pharos-lb/pharos/proxy/policy/tracecontext"
 	"github.com/pharos-lb/pharos/proxy/step/trace"
 )
 
 // This file describes requests by the semantic conventions of OpenTelemetry for HTTP spans
 // (https://opentelemetry.io/docs/specs/semconv/http/http-spans/). What these lack begins with "pharos.".
 
-// spansOf returns the spans of a request: its own one, and below it one for each wait in a queue and for each
-// attempt at a server. zero is the Unix time at which the clock of the proxy was 0.
-func spansOf(r *trace.Request, zero time.Duration) []*tracepb.Span {
-	spans := make([]*tracepb.Span, 0, r.Spans())
-	add := func(id, parent tracecontext.SpanID, kind tracepb.Span_SpanKind, name string, from, until time.Duration) *tracepb.Span {
-		s := &tracepb.Span{
-			TraceId: r.Trace[:], SpanId: slices.Clone(id[:]), TraceState: r.State, Name: name, Kind: kind,
-			StartTimeUnixNano: uint64(zero + from), EndTimeUnixNano: uint64(zero + max(from, until)),
-			Flags: uint32(tracecontext.Sampled),
-		}
-		if parent != (tracecontext.SpanID{}) {
-			s.ParentSpanId = slices.Clone(parent[:])
-		}
-		spans = append(spans, s)
-		return s
-	}
-	known, method := methodOf(r.Method)
-	name := method
+// request adds the spans of a request: its own one, and below it one for each wait in a queue and for each
+// attempt at a server.
+func (e *encoder) request(r *trace.Request) {
+	known, name := methodOf(r.Method)
 	if r.Route != "" {
 		name += " " + r.Route
 	}
-	own := add(r.ID, r.Parent, tracepb.Span_SPAN_KIND_SERVER, name, r.Began, r.Ended)
-	describe(own, r, known)
+	own := e.start(r, outline{id: r.ID, parent: r.Parent, kind: tracepb.Span_SPAN_KIND_SERVER, name: name, from: r.Began, until: r.Ended})
+	e.finish(describe(own, r, known))
 	for _, w := range r.Waits {
-		s := add(w.ID, r.ID, tracepb.Span_SPAN_KIND_INTERNAL, "queue", w.From, w.Until)
-		s.Attributes = attributes{}.text("pharos.pool", w.Pool)
+		s := e.start(r, outline{id: w.ID, parent: r.ID, kind: tracepb.Span_SPAN_KIND_INTERNAL, name: "queue", from: w.From, until: w.Until})
+		e.finish(s.text("pharos.pool", w.Pool))
 	}
 	for i := range r.Tries {
 		t := &r.Tries[i]
-		known, method := methodOf(t.Method)
-		s := add(t.ID, r.ID, tracepb.Span_SPAN_KIND_CLIENT, method, t.Began, t.Ended)
-		describeTry(s, t, known, i)
+		known, name := methodOf(t.Method)
+		s := e.start(r, outline{id: t.ID, parent: r.ID, kind: tracepb.Span_SPAN_KIND_CLIENT, name: name, from: t.Began, until: t.Ended})
 		if t.Sent > 0 {
-			s.Events = append(s.Events, &tracepb.Span_Event{Name: "sent", TimeUnixNano: uint64(zero + t.Sent)})
+			s = s.event("sent", e.zero+t.Sent)
 		}
 		if t.First > 0 {
-			s.Events = append(s.Events, &tracepb.Span_Event{Name: "response", TimeUnixNano: uint64(zero + t.First)})
+			s = s.event("response", e.zero+t.First)
 		}
+		e.finish(describeTry(s, t, known, i))
 	}
-	return spans
 }
 
-func describe(s *tracepb.Span, r *trace.Request, method string) {
-	a := make(attributes, 0, 20).text("http.request.method", method).text("url.scheme", scheme(r.Secure)).text("url.path", r.Path).
+func describe(s span, r *trace.Request, method string) span {
+	s = s.text("http.request.method", method).text("url.scheme", scheme(r.Secure)).text("url.path", r.Path).
 		text("url.query", scrubbed(r.Query)).text("http.route", r.Route).
 		text("server.address", strings.Trim(r.Host, "[]")).number("server.port", portOf(r.Port, r.Secure)).
 		text("client.address", r.Client.String()).number("client.port", int64(r.ClientPort)).
@@ -69,19 +51,19 @@ func describe(s *tracepb.Span, r *trace.Request, method string) {
 		number("http.request.body.size", r.BytesIn).number("http.response.body.size", r.BytesOut).
 		text("pharos.listener", r.Names.Listener).text("pharos.route", r.Names.Route).text("pharos.request.id", r.Name)
 	if method == otherMethod {
-		a = a.text("http.request.method_original", r.Method)
+		s = s.text("http.request.method_original", r.Method)
 	}
 	if r.Attempts > 1 {
-		a = a.number("pharos.attempts", int64(r.Attempts))
+		s = s.number("pharos.attempts", int64(r.Attempts))
 	}
 	why := ""
 	if r.Reason != nil {
 		why = r.Reason.Word
-		a = a.text("pharos.reason", why)
+		s = s.text("pharos.reason", why)
 	}
 	if r.Calls {
 		status, failed := callStatus(r.CallStatus)
-		a = a.text("rpc.system.name", "grpc").text("rpc.method", strings.TrimPrefix(r.Path, "/")).text("rpc.status_code", status)
+		s = s.text("rpc.system.name", "grpc").text("rpc.method", strings.TrimPrefix(r.Path, "/")).text("rpc.status_code", status)
 		if failed && why == "" {
 			why = status
 		}
@@ -94,10 +76,10 @@ func describe(s *tracepb.Span, r *trace.Request, method string) {
 	default:
 		why = ""
 	}
-	s.Attributes = fail(s, a, why)
+	return s.fail(why)
 }
 
-func describeTry(s *tracepb.Span, t *trace.Try, method string, before int) {
+func describeTry(s span, t *trace.Try, method string, before int) span {
 	protocol := "1.1"
 	if t.HTTP2 {
 		protocol = "2"
@@ -111,12 +93,12 @@ func describeTry(s *tracepb.Span, t *trace.Try, method string, before int) {
 	if socket := endpoint.Socket(t.Address); socket != "" {
 		address, port, host = socket, 0, "localhost"
 	}
-	a := make(attributes, 0, 10).text("http.request.method", method).text("url.full", scheme(t.Secure)+"://"+host+path).
+	s = s.text("http.request.method", method).text("url.full", scheme(t.Secure)+"://"+host+path).
 		text("server.address", address).number("server.port", port).text("network.protocol.version", protocol).
 		number("http.response.status_code", int64(t.Status)).number("http.request.resend_count", int64(before+t.Again)).
 		text("pharos.pool", t.Pool).text("pharos.server", t.Server)
 	if method == otherMethod {
-		a = a.text("http.request.method_original", t.Method)
+		s = s.text("http.request.method_original", t.Method)
 	}
 	why := ""
 	switch {
@@ -125,16 +107,7 @@ func describeTry(s *tracepb.Span, t *trace.Try, method string, before int) {
 	case t.Status >= 400:
 		why = strconv.Itoa(t.Status)
 	}
-	s.Attributes = fail(s, a, why)
-}
-
-// fail marks a span as failed, unless why is empty.
-func fail(s *tracepb.Span, a attributes, why string) attributes {
-	if why == "" {
-		return a
-	}
-	s.Status = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR}
-	return a.text("error.type", why)
+	return s.fail(why)
 }
 
 const otherMethod = "_OTHER"
@@ -208,36 +181,4 @@ func callStatus(number string) (name string, failed bool) {
 	}
 	name = callStatuses[n]
 	return name, slices.Contains([]string{"UNKNOWN", "DEADLINE_EXCEEDED", "UNIMPLEMENTED", "INTERNAL", "UNAVAILABLE", "DATA_LOSS"}, name)
-}
-
-// attributes are the attributes of a span or a resource.
-type attributes []*commonpb.KeyValue
-
-// attribute has the three nested values of an attribute in one allocation.
-type attribute[T any] struct {
-	pair  commonpb.KeyValue
-	value commonpb.AnyValue
-	typed T
-}
-
-// text adds a text, unless it is empty. Clients may send what is not UTF-8, which no message can have.
-func (a attributes) text(key, value string) attributes {
-	if value == "" {
-		return a
-	}
-	one := &attribute[commonpb.AnyValue_StringValue]{}
-	one.typed.StringValue = strings.ToValidUTF8(value, "\uFFFD")
-	one.pair.Key, one.pair.Value, one.value.Value = key, &one.value, &one.typed
-	return append(a, &one.pair)
-}
-
-// number adds a number, unless it is 0.
-func (a attributes) number(key string, value int64) attributes {
-	if value == 0 {
-		return a
-	}
-	one := &attribute[commonpb.AnyValue_IntValue]{}
-	one.typed.IntValue = value
-	one.pair.Key, one.pair.Value, one.value.Value = key, &one.value, &one.typed
-	return append(a, &one.pair)
 }
