@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 
 	"github.com/pharos-lb/pharos/cluster/config/diag"
@@ -73,6 +72,7 @@ func (l Listener) InKernel() bool {
 // forwarding checks the listeners whose traffic the kernel must carry. It refuses settings that
 // the kernel cannot carry out, so that they are not silently ignored.
 func (c relations) forwarding() {
+	index := c.cfg.Index()
 	for i, l := range c.cfg.Listeners {
 		path := diag.Element("listeners", i)
 		if l.Protocol != ProtocolTCP && l.Protocol != ProtocolUDP || !c.Sure(path+".dataplane") {
@@ -83,7 +83,7 @@ func (c relations) forwarding() {
 			c.Useless(path, l, "dataplane kernel or auto only", "forward")
 			continue
 		case DataplaneKernel:
-			for _, o := range c.cfg.obstacles(i) {
+			for _, o := range index.obstacles(i) {
 				c.Add(o.Path, "%s: listener %s has dataplane kernel", o.Message, diag.Quote(l.Name))
 			}
 		}
@@ -94,8 +94,8 @@ func (c relations) forwarding() {
 			continue
 		}
 		// The indexes of c.known do not fit where cfg is only the part that has changed.
-		j := slices.IndexFunc(c.cfg.Pools, func(p Pool) bool { return p.Name == l.Pool })
-		if j >= 0 && c.cfg.Pools[j].Balance != BalanceLeastConn && c.Sure(diag.Element("pools", j)+".balance") {
+		j, ok := index.pools()[l.Pool]
+		if ok && c.cfg.Pools[j].Balance != BalanceLeastConn && c.Sure(diag.Element("pools", j)+".balance") {
 			c.Add(path+".forward.count_flows", "works with balance least_conn only, which pool %s does not have", diag.Quote(l.Pool))
 		}
 	}
@@ -123,13 +123,13 @@ func (c relations) allPorts(i int) {
 
 // Unforwardable returns the reasons why no node's kernel can carry the traffic of a listener,
 // whatever its dataplane is. It is empty if the kernel can.
-func (c Config) Unforwardable(listener string) []string {
-	i := slices.IndexFunc(c.Listeners, func(l Listener) bool { return l.Name == listener })
-	if i < 0 {
+func (x *Index) Unforwardable(listener string) []string {
+	i, ok := x.listeners()[listener]
+	if !ok {
 		return nil
 	}
 	var all []string
-	for _, o := range c.obstacles(i) {
+	for _, o := range x.obstacles(i) {
 		all = append(all, o.Path+" "+o.Message)
 	}
 	return all
@@ -137,12 +137,12 @@ func (c Config) Unforwardable(listener string) []string {
 
 // LostInKernel returns what a TCP or UDP listener loses if the kernel forwards it by NAT, although no setting is refused. It
 // returns nil if the kernel cannot forward the listener.
-func (c Config) LostInKernel(l Listener) []string {
-	j := slices.IndexFunc(c.Pools, func(p Pool) bool { return p.Name == l.Pool })
-	if j < 0 || len(c.Unforwardable(l.Name)) > 0 {
+func (x *Index) LostInKernel(l *Listener) []string {
+	p := x.Pool(l.Pool)
+	if p == nil || len(x.Unforwardable(l.Name)) > 0 {
 		return nil
 	}
-	p, lost := c.Pools[j], []string{"retries and timeouts of connects"}
+	lost := []string{"retries and timeouts of connects"}
 	if l.Protocol == ProtocolUDP {
 		lost[0] = "retries after ICMP errors"
 	}
@@ -161,8 +161,8 @@ func (c Config) LostInKernel(l Listener) []string {
 
 // obstacles returns the settings of a listener and its pool that need more than forwarding
 // packets, each as an error of its field.
-func (c Config) obstacles(i int) diag.FieldErrors {
-	l, at := c.Listeners[i], diag.Element("listeners", i)
+func (x *Index) obstacles(i int) diag.FieldErrors {
+	l, at := &x.config.Listeners[i], diag.Element("listeners", i)
 	var all obstacles
 	all.add(l.Others != nil, at+".others", "needs the user-space proxy to read the client's first bytes")
 	all.add(l.FirstBytes != nil, at+".first_bytes", "needs the user-space proxy to read the client's first bytes")
@@ -177,15 +177,15 @@ func (c Config) obstacles(i int) diag.FieldErrors {
 	all.add(l.AccessLog != nil && *l.AccessLog, at+".access_log", "needs the user-space proxy to track the connections")
 	all.add(l.ClientLimit != nil, at+".client_limit", "needs the user-space proxy to count each client's connections")
 	all.add(len(l.AcceptRates) > 0, at+".accept_rates", "needs the user-space proxy to delay connections")
-	j := slices.IndexFunc(c.Pools, func(p Pool) bool { return p.Name == l.Pool })
-	if j < 0 {
+	j, ok := x.pools()[l.Pool]
+	if !ok {
 		return all.FieldErrors
 	}
-	p := c.Pools[j]
+	p := x.config.Pools[j]
 	direct := l.Forward.Mode == ForwardDSR || l.Forward.Mode == ForwardTunnel
 	all.add(p.Balance == BalanceLeastConn && !l.Forward.CountFlows, diag.Element("pools", j)+".balance",
 		"is least_conn, which needs the user-space proxy to track the connections, or forward.count_flows")
-	all.pool(diag.Element("pools", j), p, !direct && p.limitsServers() && c.listenersOf(p.Name) == 1)
+	all.pool(diag.Element("pools", j), p, !direct && p.limitsServers() && x.poolUsers()[p.Name] == 1)
 	if direct {
 		for k, s := range p.Servers {
 			_, port := s.Address.Split()
@@ -195,7 +195,7 @@ func (c Config) obstacles(i int) diag.FieldErrors {
 	}
 	// With dataplane auto, the node's process serves an address without such a server.
 	if l.Dataplane == DataplaneKernel && l.Forward.Mode != ForwardTunnel && len(p.Servers) > 0 {
-		for _, a := range c.addressesOf(l.VIP) {
+		for _, a := range x.VIP(l.VIP).Addresses {
 			// A host name may have addresses of both families.
 			same := func(s Server) bool {
 				return s.Address.Host() != "" || s.Address.Socket() != "" || s.Address.AddrPort().Addr().Is4() == a.Is4()
@@ -210,25 +210,6 @@ func (c Config) obstacles(i int) diag.FieldErrors {
 // limitsServers reports whether a server of the pool has a limit on its requests.
 func (p Pool) limitsServers() bool {
 	return p.MaxRequestsPerServer > 0 || slices.ContainsFunc(p.AllServers(), func(s Server) bool { return s.MaxRequests > 0 })
-}
-
-// listenersOf returns how many listeners use a pool. It is slow, since it looks at all routes.
-func (c Config) listenersOf(pool string) (n int) {
-	for _, l := range c.Listeners {
-		if slices.Contains(l.Pools(), pool) {
-			n++
-		}
-	}
-	return n
-}
-
-func (c Config) addressesOf(vip string) []netip.Addr {
-	for _, v := range c.VIPs {
-		if v.Name == vip {
-			return v.Addresses
-		}
-	}
-	return nil
 }
 
 // obstacles collects these errors.

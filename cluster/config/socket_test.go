@@ -35,7 +35,7 @@ func TestTheKernelLeavesUnixSocketsToTheProcess(t *testing.T) {
 		Pools:     []config.Pool{{Name: "db", Servers: []config.Server{{Name: "a", Address: "10.0.0.1:5432"}, {Name: "b", Address: "unix:/run/db.sock"}}}},
 	}
 	const want = "pools[0].servers[1].address is a unix socket, which needs the user-space proxy to connect to it"
-	if got := c.Unforwardable("db"); len(got) != 1 || got[0] != want {
+	if got := c.Index().Unforwardable("db"); len(got) != 1 || got[0] != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

@@ -177,25 +177,28 @@ func (s *snapshot) observeVIP(v config.VIP) Observation {
 		MinHealthy: v.MinHealthy, Unrouted: v.Mode == config.ModeARP, NotSelected: !v.SelectsNode(s.Self),
 		Owed: s.Probes.Owed, Disk: s.Probes.Disk, Descriptors: s.Probes.Descriptors, FailOpen: v.FailOpen == nil || *v.FailOpen,
 	}
+	listed := map[string]bool{}
 	for _, l := range s.listeners[v.Name] {
 		for _, name := range l.Pools() {
-			o.see(name, s.pools)
+			if p := s.pools[name]; p != nil && !listed[name] && o.see(p) {
+				listed[name] = true
+			}
 		}
 	}
 	return o
 }
 
-// see adds the state of a pool to the observation, unless it is already there.
-func (o *Observation) see(name string, pools map[string]*backend.PoolStatus) {
-	p, ok := pools[name]
-	if !ok || slices.Contains(o.Unchecked, name) || slices.Contains(o.Short, name) {
-		return
+// see adds a pool to the observation if it is unchecked or lacks servers, and reports whether it has done so.
+func (o *Observation) see(p *backend.PoolStatus) bool {
+	switch {
+	case !p.Checked:
+		o.Unchecked = append(o.Unchecked, p.Name)
+	case p.Healthy < o.MinHealthy:
+		o.Short = append(o.Short, p.Name)
+	default:
+		return false
 	}
-	if !p.Checked {
-		o.Unchecked = append(o.Unchecked, name)
-	} else if p.Healthy < o.MinHealthy {
-		o.Short = append(o.Short, name)
-	}
+	return true
 }
 
 // observeAddress adds the observations that concern one address. In an upgrade, the new

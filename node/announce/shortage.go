@@ -38,7 +38,7 @@ func NeedsOf(d *fsm.Desired) Needs {
 	for i := range c.VIPs {
 		vips[c.VIPs[i].Name] = &c.VIPs[i]
 	}
-	units := map[unit][]member.Need{}
+	units, index := map[unit][]member.Need{}, c.Index()
 	for i := range c.Listeners {
 		l := &c.Listeners[i]
 		v := vips[l.VIP]
@@ -50,7 +50,10 @@ func NeedsOf(d *fsm.Desired) Needs {
 			units[unitOf(v)] = append(units[unitOf(v)], member.Need{Pool: pool}, member.Need{Pool: pool, MinHealthy: v.MinHealthy})
 			n.Connects[pool] = n.Connects[pool] || connects
 		}
-		if connects && l.InKernel() && slices.ContainsFunc(c.Pools, func(p config.Pool) bool { return p.Name == l.Pool && p.HealthCheck == nil }) {
+		if !connects || !l.InKernel() {
+			continue
+		}
+		if p := index.Pool(l.Pool); p != nil && p.HealthCheck == nil {
 			n.NATted[l.Name] = l.Pool
 		}
 	}

@@ -33,15 +33,16 @@ func ForwardedOf(c config.Config) []Forwarded {
 		return nil
 	}
 	var room kernelRoom
+	index := c.Index()
 	taken := make([]*Forwarded, len(c.Listeners))
 	for _, plane := range []config.Dataplane{config.DataplaneKernel, config.DataplaneAuto} {
 		for i, l := range c.Listeners {
-			if l.Dataplane != plane || len(c.Unforwardable(l.Name)) > 0 {
+			if l.Dataplane != plane || len(index.Unforwardable(l.Name)) > 0 {
 				continue
 			}
 			// A table that is too large for the listeners with dataplane kernel is refused
 			// whole, with the reason.
-			if f := forwardedListener(c, l); room.take(f) == nil || plane == config.DataplaneKernel {
+			if f := forwardedListener(index, l); room.take(f) == nil || plane == config.DataplaneKernel {
 				taken[i] = &f
 			}
 		}
@@ -55,17 +56,24 @@ func ForwardedOf(c config.Config) []Forwarded {
 	return out
 }
 
+// ForwardedNames returns the set of the names of the listeners that ForwardedOf returns.
+func ForwardedNames(c config.Config) map[string]bool {
+	names := map[string]bool{}
+	for _, f := range ForwardedOf(c) {
+		names[f.Name] = true
+	}
+	return names
+}
+
 // forwardedListener returns a listener with its VIP addresses and its pool. It fills in the defaults of only these,
 // since that takes long for a large configuration.
-func forwardedListener(c config.Config, l config.Listener) Forwarded {
+func forwardedListener(index *config.Index, l config.Listener) Forwarded {
 	part := config.Config{Listeners: []config.Listener{l}, Pools: make([]config.Pool, 1)}
-	for i := range c.Pools {
-		if c.Pools[i].Name == l.Pool {
-			part.Pools[0] = c.Pools[i]
-		}
+	if pool := index.Pool(l.Pool); pool != nil {
+		part.Pools[0] = *pool
 	}
 	part = part.Effective()
-	vip := VIPOf(c, l.VIP)
+	vip := index.VIP(l.VIP)
 	out := Forwarded{Listener: part.Listeners[0], addresses: vip.Addresses, pool: part.Pools[0]}
 	if vip.Mode == config.ModeARP {
 		out.arp = new(vip.EffectiveARP())

@@ -10,7 +10,7 @@ import (
 
 // ProbeTargets returns the addresses at which this node probes itself.
 func ProbeTargets(c config.Config) []probe.Target {
-	carried := ForwardedOf(c)
+	carried := ForwardedNames(c)
 	// Only VIPs and listeners matter. Copying the rest would take most of the time.
 	c = config.Config{VIPs: slices.Clone(c.VIPs), Listeners: slices.Clone(c.Listeners)}
 	for i := range c.Listeners {
@@ -22,21 +22,22 @@ func ProbeTargets(c config.Config) []probe.Target {
 		}
 	}
 	c = c.Effective()
+	listeners := make(map[string][]*config.Listener, len(c.VIPs))
+	for i := range c.Listeners {
+		l := &c.Listeners[i]
+		listeners[l.VIP] = append(listeners[l.VIP], l)
+	}
 	var out []probe.Target
 	for _, v := range c.VIPs {
 		if *v.Probe.Interval == 0 {
 			continue
 		}
-		for i := range c.Listeners {
-			l := &c.Listeners[i]
-			if l.VIP != v.Name {
-				continue
-			}
+		for _, l := range listeners[v.Name] {
 			for _, a := range v.Addresses {
 				out = append(out, probe.Target{
 					Key:  probe.Key{Listener: l.Name, Address: netip.AddrPortFrom(a, l.Port)},
 					Kind: probeKind(l.Protocol), Interval: *v.Probe.Interval, Timeout: v.Probe.Timeout, Fall: v.Probe.Fall,
-					Kernel: slices.ContainsFunc(carried, func(f Forwarded) bool { return f.Name == l.Name }),
+					Kernel: carried[l.Name],
 				})
 			}
 		}

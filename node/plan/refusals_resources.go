@@ -17,11 +17,12 @@ import (
 // refuse one that is too large as a whole, so that they would do nothing at all.
 func kernelRefusals(c config.Config) (faults diag.FieldErrors) {
 	var room kernelRoom
+	index := c.Index()
 	for i, l := range c.Listeners {
 		if l.Dataplane != config.DataplaneKernel {
 			continue
 		}
-		if err := room.take(forwardedListener(c, l)); err != nil {
+		if err := room.take(forwardedListener(index, l)); err != nil {
 			faults = append(faults, diag.FieldError{
 				Path:    fmt.Sprintf("listeners[%d].dataplane", i),
 				Message: fmt.Sprintf("is kernel, but the kernel has no room for it after the earlier listeners: %v. Use dataplane auto or user for some of them", err),

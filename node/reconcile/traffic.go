@@ -13,12 +13,18 @@ import (
 // WithForwarded adds the flows that the kernel forwards to the status of the proxy. It counts
 // them at their listeners and servers, and adds listeners that the proxy does not have.
 func WithForwarded(ps proxy.Status, c config.Config, fs forward.Status) proxy.Status {
-	for _, l := range c.Listeners {
+	var listeners, pools map[string]int // Most configurations have no listener in the kernel.
+	for k := range c.Listeners {
+		l := &c.Listeners[k]
 		if !l.InKernel() {
 			continue
 		}
-		i := slices.IndexFunc(ps.Listeners, func(s proxy.ListenerStatus) bool { return s.Name == l.Name })
-		if i < 0 {
+		if listeners == nil {
+			listeners = indexesOf(ps.Listeners, func(s *proxy.ListenerStatus) string { return s.Name })
+			pools = indexesOf(ps.Pools, func(p *backend.PoolStatus) string { return p.Name })
+		}
+		i, ok := listeners[l.Name]
+		if !ok {
 			i = len(ps.Listeners)
 			ps.Listeners = append(ps.Listeners, proxy.ListenerStatus{Name: l.Name, Protocol: proxy.Protocol(l.Protocol)})
 			ps.Listeners[i].Accepting = slices.ContainsFunc(fs.Services, func(s forward.ServiceStatus) bool { return s.Name == l.Name })
@@ -38,7 +44,9 @@ func WithForwarded(ps proxy.Status, c config.Config, fs forward.Status) proxy.St
 			of.Failed += s.Refused.Opening + s.Refused.Server + s.Refused.Ports + s.Refused.Table
 			ps.Connections += int(s.Counts.Active)
 			ps.InFlight += int(s.Counts.Active)
-			addToServers(ps.Pools, l.Pool, s.Servers)
+			if j, ok := pools[l.Pool]; ok {
+				addToServers(ps.Pools[j].Servers, s.Servers)
+			}
 		}
 	}
 	ps.Connections += int(fs.Removed)
@@ -47,17 +55,23 @@ func WithForwarded(ps proxy.Status, c config.Config, fs forward.Status) proxy.St
 	return ps
 }
 
-func addToServers(pools []backend.PoolStatus, pool string, servers []forward.ServerStatus) {
-	i := slices.IndexFunc(pools, func(p backend.PoolStatus) bool { return p.Name == pool })
-	if i < 0 {
-		return
-	}
-	for _, s := range servers {
-		if j := slices.IndexFunc(pools[i].Servers, func(t backend.ServerStatus) bool { return t.Name == s.Name }); j >= 0 {
-			pools[i].Servers[j].InFlight += int(s.Counts.Active)
-			pools[i].Servers[j].Connections += s.Counts.Flows
+func addToServers(servers []backend.ServerStatus, forwarded []forward.ServerStatus) {
+	indexes := indexesOf(servers, func(s *backend.ServerStatus) string { return s.Name })
+	for _, s := range forwarded {
+		if i, ok := indexes[s.Name]; ok {
+			servers[i].InFlight += int(s.Counts.Active)
+			servers[i].Connections += s.Counts.Flows
 		}
 	}
+}
+
+// indexesOf returns the index of each element by its name. Of equal names, the first counts.
+func indexesOf[T any](list []T, name func(*T) string) map[string]int {
+	indexes := make(map[string]int, len(list))
+	for i := range slices.Backward(list) {
+		indexes[name(&list[i])] = i
+	}
+	return indexes
 }
 
 // Traffic returns the status of all traffic through this node, by the proxy and by the

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/config"
@@ -13,11 +14,12 @@ import (
 	"github.com/pharos-lb/pharos/proxy/xdp/forward"
 )
 
-// withDataplanes adds the result of dataplane to each listener, and the warnings of forwarding.
+// withDataplanes adds the data plane of each listener, and the warnings of forwarding.
 func withDataplanes(out *pharosv1.NodeStatusResponse, c config.Config, fs forward.Status) *pharosv1.NodeStatusResponse {
-	for _, l := range out.Listeners {
-		if i := slices.IndexFunc(c.Listeners, func(r config.Listener) bool { return r.Name == l.Name }); i >= 0 {
-			l.Dataplane, l.DataplaneReason = dataplane(c, c.Listeners[i], l.Accepting, fs)
+	planes := newDataplanes(c)
+	for _, s := range out.Listeners {
+		if l := planes.index.Listener(s.Name); l != nil {
+			s.Dataplane, s.DataplaneReason = planes.of(l, s.Accepting, fs)
 		}
 	}
 	out.Warnings = append(out.Warnings, fs.Warnings...)
@@ -32,24 +34,35 @@ func withDataplanes(out *pharosv1.NodeStatusResponse, c config.Config, fs forwar
 // withKernelCandidates says of each listener that could have dataplane auto what it would lose. Each would lose something, which
 // is why auto is not the default.
 func withKernelCandidates(out *pharosv1.NodeStatusResponse, c config.Config) {
+	index := c.Index()
 	for _, s := range out.Listeners {
 		if s.Protocol != string(config.ProtocolTCP) && s.Protocol != string(config.ProtocolUDP) {
 			continue
 		}
-		if i := slices.IndexFunc(c.Listeners, func(l config.Listener) bool { return l.Name == s.Name }); i >= 0 && !c.Listeners[i].InKernel() {
-			s.KernelGivesUp = c.LostInKernel(c.Listeners[i])
+		if l := index.Listener(s.Name); l != nil && !l.InKernel() {
+			s.KernelGivesUp = index.LostInKernel(l)
 		}
 	}
 }
 
-// dataplane returns whether the proxy or the kernel serves a listener now, with the mode of
+// dataplanes finds the data planes of a configuration's listeners.
+type dataplanes struct {
+	index     *config.Index
+	forwarded func() map[string]bool // the listeners for which the kernel has room
+}
+
+func newDataplanes(c config.Config) dataplanes {
+	return dataplanes{c.Index(), sync.OnceValue(func() map[string]bool { return plan.ForwardedNames(c) })}
+}
+
+// of returns whether the proxy or the kernel serves a listener now, with the mode of
 // forwarding. If the kernel was asked to serve it and does not, or cannot reach some of its servers, reason says why.
-func dataplane(c config.Config, l config.Listener, accepting bool, fs forward.Status) (who, reason string) {
+func (d dataplanes) of(l *config.Listener, accepting bool, fs forward.Status) (who, reason string) {
 	const soon = "the kernel will forward it in a moment"
 	if !l.InKernel() {
 		return string(config.DataplaneUser), ""
 	}
-	if reasons := c.Unforwardable(l.Name); len(reasons) > 0 {
+	if reasons := d.index.Unforwardable(l.Name); len(reasons) > 0 {
 		return string(config.DataplaneUser), strings.Join(reasons, "; ")
 	}
 	var why []string
@@ -58,7 +71,7 @@ func dataplane(c config.Config, l config.Listener, accepting bool, fs forward.St
 	if !accepting {
 		off = "none"
 	}
-	for _, a := range plan.VIPOf(c, l.VIP).Addresses {
+	for _, a := range d.index.VIP(l.VIP).Addresses {
 		at := netip.AddrPortFrom(a, l.Port)
 		i := slices.IndexFunc(fs.Services, func(s forward.ServiceStatus) bool { return s.Name == l.Name && s.Address == at })
 		switch {
@@ -71,7 +84,7 @@ func dataplane(c config.Config, l config.Listener, accepting bool, fs forward.St
 			why = append(why, fmt.Sprintf("%s: %s", at, cmp.Or(fs.Services[i].Why, soon)))
 		case len(fs.Services) == 0:
 			return off, cmp.Or(fs.Why, soon)
-		case l.Dataplane == config.DataplaneAuto && !slices.ContainsFunc(plan.ForwardedOf(c), func(f plan.Forwarded) bool { return f.Name == l.Name }):
+		case l.Dataplane == config.DataplaneAuto && !d.forwarded()[l.Name]:
 			return off, "the kernel has no room for more listeners or servers"
 		default:
 			why = append(why, fmt.Sprintf("%s: no server has an address of the same family (IPv4 or IPv6)", at))

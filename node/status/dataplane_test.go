@@ -21,11 +21,11 @@ func TestStatusTellsOfNativeXDP(t *testing.T) {
 	for _, a := range plan.VIPOf(c, c.Listeners[0].VIP).Addresses {
 		fs.Services = append(fs.Services, forward.ServiceStatus{Name: c.Listeners[0].Name, Address: netip.AddrPortFrom(a, c.Listeners[0].Port), On: true})
 	}
-	if who, why := dataplane(c, c.Listeners[0], false, fs); who != "kernel (nat, native XDP)" || why != "no native XDP: interface eth1: its driver has no native XDP" {
+	if who, why := newDataplanes(c).of(&c.Listeners[0], false, fs); who != "kernel (nat, native XDP)" || why != "no native XDP: interface eth1: its driver has no native XDP" {
 		t.Errorf("%q, %q", who, why)
 	}
 	c.Listeners[0].Forward.Mode = config.ForwardTunnel
-	if who, why := dataplane(c, c.Listeners[0], false, fs); who != "kernel (tunnel)" || why != "" {
+	if who, why := newDataplanes(c).of(&c.Listeners[0], false, fs); who != "kernel (tunnel)" || why != "" {
 		t.Errorf("of a tunnel, which drivers leave alone: %q, %q", who, why)
 	}
 }
@@ -37,7 +37,7 @@ func TestStatusNamesServersThatTheKernelCannotReach(t *testing.T) {
 	for _, a := range plan.VIPOf(c, c.Listeners[0].VIP).Addresses {
 		fs.Services = append(fs.Services, forward.ServiceStatus{Name: c.Listeners[0].Name, Address: netip.AddrPortFrom(a, c.Listeners[0].Port), On: true, Unreached: fault})
 	}
-	if who, why := dataplane(c, c.Listeners[0], false, fs); who != "kernel (nat)" || why != fault {
+	if who, why := newDataplanes(c).of(&c.Listeners[0], false, fs); who != "kernel (nat)" || why != fault {
 		t.Errorf("the status has %q and %q, want the kernel and %q", who, why, fault)
 	}
 }
@@ -47,7 +47,7 @@ func TestStatusNamesAListenerForWhichTheKernelHasNoRoom(t *testing.T) {
 	for i := range 257 {
 		c.Listeners = append(c.Listeners, config.Listener{Name: fmt.Sprint(i), VIP: "web", Port: uint16(1000 + i), Protocol: config.ProtocolTCP, Pool: "app", Dataplane: config.DataplaneAuto})
 	}
-	if who, why := dataplane(c, c.Listeners[256], true, forward.Status{Services: []forward.ServiceStatus{{Name: "0"}}}); who != "user" || why != "the kernel has no room for more listeners or servers" {
+	if who, why := newDataplanes(c).of(&c.Listeners[256], true, forward.Status{Services: []forward.ServiceStatus{{Name: "0"}}}); who != "user" || why != "the kernel has no room for more listeners or servers" {
 		t.Errorf("a listener without room: %s, %s", who, why)
 	}
 }
@@ -76,6 +76,29 @@ func TestStatusSaysWhichListenersCouldUseTheKernel(t *testing.T) {
 	for _, l := range out.Listeners {
 		if got := strings.Join(l.KernelGivesUp, ", "); got != want[l.Name] {
 			t.Errorf("%s would give up %q, want %q", l.Name, got, want[l.Name])
+		}
+	}
+}
+
+// BenchmarkDataplanes measures the status of TCP listeners that each have a pool. The kernel has room for 256.
+func BenchmarkDataplanes(b *testing.B) {
+	for _, plane := range []config.Dataplane{config.DataplaneUser, config.DataplaneAuto} {
+		for _, count := range []int{40, 400, 4000} {
+			c := config.Config{VIPs: []config.VIP{{Name: "web", Addresses: nodetest.Addrs("198.51.100.1")}}}
+			out := &pharosv1.NodeStatusResponse{}
+			for i := range count {
+				name := fmt.Sprint("site", i)
+				c.Pools = append(c.Pools, config.Pool{Name: name})
+				c.Listeners = append(c.Listeners, config.Listener{Name: name, VIP: "web", Port: uint16(1000 + i), Protocol: config.ProtocolTCP, Pool: name, Dataplane: plane})
+				out.Listeners = append(out.Listeners, &pharosv1.ListenerStatus{Name: name, Protocol: string(config.ProtocolTCP)})
+			}
+			b.Run(fmt.Sprint(plane, "/", count), func(b *testing.B) {
+				b.ReportAllocs()
+				for b.Loop() {
+					withDataplanes(out, c, forward.Status{Services: []forward.ServiceStatus{{Name: "site0"}}})
+					withKernelCandidates(out, c)
+				}
+			})
 		}
 	}
 }

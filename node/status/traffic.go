@@ -50,9 +50,9 @@ func checked(s backend.ServerStatus) bool { return !s.LastCheck.IsZero() }
 
 // withoutSlowStart gives the servers of pools that only the kernel uses the weight that it uses. It has no slow start.
 func withoutSlowStart(pools []backend.PoolStatus, c config.Config) {
-	inKernel := map[string]bool{}
+	inKernel, index := map[string]bool{}, c.Index()
 	for i := range c.Listeners {
-		if l := &c.Listeners[i]; l.InKernel() && len(c.Unforwardable(l.Name)) == 0 {
+		if l := &c.Listeners[i]; l.InKernel() && len(index.Unforwardable(l.Name)) == 0 {
 			inKernel[l.Pool] = true
 		}
 	}

@@ -93,8 +93,10 @@ func (s *Service) explainOn(node string, answer *pharosv1.NodeStatusResponse, vi
 
 // listenersOf returns the listeners of a VIP.
 func listenersOf(vip string, c config.Config, all []*pharosv1.ListenerStatus) []*pharosv1.ListenerStatus {
+	index := c.Index()
 	return slices.DeleteFunc(slices.Clone(all), func(s *pharosv1.ListenerStatus) bool {
-		return !slices.ContainsFunc(c.Listeners, func(l config.Listener) bool { return l.VIP == vip && l.Name == s.GetName() })
+		l := index.Listener(s.GetName())
+		return l == nil || l.VIP != vip
 	})
 }
 

@@ -124,7 +124,7 @@ func repairForwarding(c *config.Config) {
 		for j := range p.Servers {
 			p.Servers[j].MaxRequests, p.Servers[j].AgentPort, p.Servers[j].Connection = 0, 0, nil
 		}
-		if len(c.Unforwardable(l.Name)) > 0 { // the servers are of the other family
+		if len(c.Index().Unforwardable(l.Name)) > 0 { // the servers are of the other family
 			l.Dataplane = config.DataplaneAuto
 		} else if counts || wide { // they need a certain pool, and a VIP of their own
 			own := fmt.Sprintf("forwarded-%d", i)
