@@ -90,17 +90,16 @@ func (s State) Config(version uint64) (config.Snapshot, error) {
 	case version < oldest || version > s.Snapshot.Version:
 		return config.Snapshot{}, fmt.Errorf("there is no version %d: the history has the versions %d to %d", version, oldest, s.Snapshot.Version)
 	}
-	now := s.Snapshot
-	for i := len(s.History) - 1; now.Version > version; i-- {
+	rewind := diff.NewRewind(s.Snapshot.Config)
+	for i, now := len(s.History)-1, s.Snapshot.Version; now > version; i-- {
 		undo := s.History[i].Undo
 		if undo == nil {
 			continue
 		}
-		cfg, err := (*undo).Apply(now.Config)
-		if err != nil {
+		if _, _, err := rewind.Back(*undo); err != nil {
 			return config.Snapshot{}, fmt.Errorf("make version %d from the history: %w", version, err)
 		}
-		now = config.Snapshot{Version: now.Version - 1, Config: cfg}
+		now--
 	}
-	return now, nil
+	return config.Snapshot{Version: version, Config: rewind.Config()}, nil
 }

@@ -16,7 +16,7 @@ import (
 // the size of a version grows with the document. BenchmarkHistory has the whole of both.
 func TestAThousandVersionsTakeLessThan200MiB(t *testing.T) {
 	const pools, half = 20, 10
-	history := newLongHistory(t, pools)
+	history := newLongHistory(t, documents.Document(pools))
 	first, second := history.grow(half), history.grow(half)
 	if kept := history.state.Snapshot.Version - history.state.Oldest(); kept < 2*half {
 		t.Fatalf("the history goes back %d versions, want %d", kept, 2*half)
@@ -35,11 +35,12 @@ func TestAThousandVersionsTakeLessThan200MiB(t *testing.T) {
 type longHistory struct {
 	tb    testing.TB
 	state fsm.State
+	fine  bool // The history keeps only the changed children of large objects.
 }
 
-func newLongHistory(tb testing.TB, pools int) *longHistory {
+func newLongHistory(tb testing.TB, document []byte) *longHistory {
 	tb.Helper()
-	config, err := config.Parse("large.yaml", documents.Document(pools))
+	config, err := config.Parse("large.yaml", document)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -52,7 +53,7 @@ func (h *longHistory) apply(config config.Config) {
 	h.tb.Helper()
 	at := time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
 	var result fsm.Result
-	h.state, result = h.state.Apply(fsm.Command{At: at, By: "ann", Note: &fsm.Note{Keep: 1000}, ApplyConfig: &fsm.ApplyConfig{Config: config}})
+	h.state, result = h.state.Apply(fsm.Command{At: at, By: "ann", Note: &fsm.Note{Keep: 1000, Fine: h.fine}, ApplyConfig: &fsm.ApplyConfig{Config: config}})
 	if err := result.Err(); err != nil {
 		h.tb.Fatal(err)
 	}
@@ -83,17 +84,29 @@ func (h *longHistory) size() int {
 	return snapshot.Len()
 }
 
-// BenchmarkHistory measures a list of 1,000 versions of a configuration with 10,000 servers, and
-// reports how many bytes they add to a snapshot.
+// BenchmarkHistory measures a list of 1,000 versions of a configuration with 10,000 servers, and a rollback to the oldest.
+// It reports how many bytes they add to a snapshot.
 func BenchmarkHistory(b *testing.B) {
-	history := newLongHistory(b, documents.Pools)
-	added := history.grow(1000)
-	b.ResetTimer()
-	for b.Loop() {
-		answer := Page(history.state, &pharosv1.HistoryRequest{})
-		if len(answer.GetRecords()) != 1000 {
-			b.Fatal(len(answer.GetRecords()))
-		}
+	for name, document := range map[string][]byte{"many pools": documents.Document(documents.Pools), "one pool": documents.Dense(documents.Pools)} {
+		history := newLongHistory(b, document)
+		history.fine = true
+		added := history.grow(1000)
+		b.Run(name+"/list", func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				if answer := Page(history.state, &pharosv1.HistoryRequest{}); len(answer.GetRecords()) != 1000 {
+					b.Fatal(len(answer.GetRecords()))
+				}
+			}
+			b.ReportMetric(float64(added)/1e6, "MB/history")
+		})
+		b.Run(name+"/oldest", func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				if _, err := ConfigOf(history.state, history.state.Oldest()); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
-	b.ReportMetric(float64(added)/1e6, "MB/history")
 }
