@@ -25,6 +25,7 @@ func Parse(file string, doc []byte) (Config, error) { return ParseWith(nil, file
 // also calls the refusals.
 func ParseWith(open credential.Opener, file string, doc []byte, refusals ...Refusals) (Config, error) {
 	d := ReadDocument(file, doc)
+	d.Decode()
 	err := d.Check(NewChecker(d.Config, open))
 	if err == nil {
 		err = d.Ask(open, refusals)
@@ -37,8 +38,8 @@ func ParseWith(open credential.Opener, file string, doc []byte, refusals ...Refu
 
 // Document is a document that has been read, but not checked yet. Its methods are the steps of ParseWith.
 type Document struct {
-	Config  Config
-	Aliased bool // It has aliases, so it may be many times shorter than what Marshal writes.
+	Root   yamldoc.Node // null if the text is empty or is not YAML
+	Config Config       // Decode sets it.
 
 	file   string
 	text   []byte
@@ -46,14 +47,20 @@ type Document struct {
 	errs   diag.FieldErrors
 }
 
-// ReadDocument reads a document. Check reports its errors.
+// ReadDocument reads the YAML of a document. Check reports its errors.
 func ReadDocument(file string, text []byte) *Document {
 	root, errs := yamldoc.Read(text)
-	d := &Document{Aliased: root.Aliased, file: file, text: text, errs: errs}
-	if root.Kind != yamldoc.Null && len(errs) == 0 {
-		d.source = schema.Decode(root, &d.Config, DocumentOptions())
+	if len(errs) > 0 {
+		root = yamldoc.Node{}
 	}
-	return d
+	return &Document{Root: root, file: file, text: text, errs: errs}
+}
+
+// Decode converts Root into Config. Check reports its errors.
+func (d *Document) Decode() {
+	if d.Root.Kind != yamldoc.Null {
+		d.source = schema.Decode(d.Root, &d.Config, DocumentOptions())
+	}
 }
 
 // DocumentOptions returns the options with which an operator's document is decoded.

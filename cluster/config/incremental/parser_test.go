@@ -262,3 +262,33 @@ func TestAParserReadsLargeJSONAsParseDoes(t *testing.T) {
 		sameReading(rt, t, new(Parser), doc)
 	})
 }
+
+// These documents decode to the same values as the valid one, so only what is written shows their errors.
+func TestAParserRefusesUselessKeysWithDefaultValues(t *testing.T) {
+	const doc = `vips: [{name: v, addresses: [198.18.0.1]}]
+listeners: [{name: l, vip: v, port: 80, protocol: tcp, pool: a}]
+pools: [{name: a}]
+`
+	for _, key := range []string{"forward: {}", "allow: []", "forwarded: false", "port: 80"} {
+		var p Parser
+		configtest.Must(p.Parse(nil, "f", []byte(doc)))
+		next := []byte(strings.Replace(doc, "pool: a", "pool: a, "+key, 1))
+		_, want := config.Parse("f", next)
+		if _, err := p.Parse(nil, "f", next); want == nil || fmt.Sprint(err) != want.Error() {
+			t.Errorf("%s: %v, want %v", key, err, want)
+		}
+	}
+}
+
+func TestAParserDecodesOnlyWhatHasChanged(t *testing.T) {
+	doc := large.Document(20)
+	versions := [][]byte{doc, large.WithWeight(doc, 20, 2)}
+	var p Parser
+	runs := 0
+	reading := testing.AllocsPerRun(1, func() { config.ReadDocument("f", doc) })
+	whole := testing.AllocsPerRun(1, func() { config.ReadDocument("f", doc).Decode() })
+	change := testing.AllocsPerRun(2, func() { runs++; configtest.Must(p.Parse(nil, "f", versions[runs%2])) })
+	if change >= whole {
+		t.Errorf("a change takes %v allocations; reading takes %v, and decoding everything without any check %v", change, reading, whole)
+	}
+}

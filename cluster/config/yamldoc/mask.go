@@ -3,6 +3,7 @@ package yamldoc
 import (
 	"bytes"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,9 +19,9 @@ import (
 // standIn is added to a character. The sum is in the private use plane 16.
 const standIn = 0x100000
 
-func needsStandIn(r rune) bool {
-	return r == 0x85 || r == 0x2028 || r == 0x2029
-}
+var oldLineBreaks = []rune{0x85, 0x2028, 0x2029}
+
+func needsStandIn(r rune) bool { return slices.Contains(oldLineBreaks, r) }
 
 // surrogatePair also matches an escaped backslash, which begins no escape.
 var surrogatePair = sync.OnceValue(func() *regexp.Regexp {
@@ -45,7 +46,8 @@ func mask(text []byte) (_ []byte, masked bool) {
 			text, masked = bytes.ReplaceAll(text, []byte("::"+end), []byte(":"+maskedColon+end)), true
 		}
 	}
-	if !bytes.ContainsFunc(text, needsStandIn) || !utf8.Valid(text) {
+	// Three searches are many times faster than a test of each character.
+	if !slices.ContainsFunc(oldLineBreaks, func(r rune) bool { return bytes.ContainsRune(text, r) }) || !utf8.Valid(text) {
 		return text, masked
 	}
 	return bytes.Map(func(r rune) rune {
