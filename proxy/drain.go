@@ -86,7 +86,7 @@ func (p *Proxy) FinishDrain(ctx context.Context) DrainReport {
 	p.mu.Unlock()
 	p.stopListening()
 	p.changed()
-	cut, older := p.forwarders.finish(ctx, drain.since)
+	cut, older := p.forwarders.finish(ctx, drain.since, 0)
 	report := DrainReport{Finished: max(drain.inFlight-older, 0), Cut: cut}
 	p.log.Info("drain finished", "finished", report.Finished, "cut", report.Cut)
 	p.changed()

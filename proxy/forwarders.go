@@ -95,8 +95,24 @@ func (f *forwarders) dismiss(who func(client netip.Addr) bool) {
 
 // finish waits until all requests and connections in flight have finished.
 // When ctx ends, it closes the remaining ones. It returns their number, and how many
-// of them were in flight at the time since.
-func (f *forwarders) finish(ctx context.Context, since time.Time) (cut, older int) {
+// of them were in flight at the time since. If quiet is not 0, an HTTP connection is closed only after it was idle that long.
+func (f *forwarders) finish(ctx context.Context, since time.Time, quiet time.Duration) (cut, older int) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	var earlyCut, earlyOlder atomic.Int64
+	if deadline, ok := ctx.Deadline(); ok {
+		count := func(older bool) {
+			earlyCut.Add(1)
+			if older {
+				earlyOlder.Add(1)
+			}
+		}
+		f.tcp.Taper(ctx, deadline, since, askedLately, count)
+		f.http.Taper(ctx, deadline, askedLately, count)
+	}
+	if quiet != 0 {
+		f.http.AwaitQuiet(ctx, quiet)
+	}
 	// These clients soon send the bytes that choose their listener, or the wait for those bytes times out.
 	for f.undecided.Load() > 0 && ctx.Err() == nil {
 		select {
@@ -111,5 +127,5 @@ func (f *forwarders) finish(ctx context.Context, since time.Time) (cut, older in
 	cut, older = f.tcp.Drain(ctx, since)
 	others.Wait()
 	f.http.AwaitDelivery(ctx) // The loops also carry the relays.
-	return cut + httpCut + udpCut, older + httpOlder + udpOlder
+	return cut + httpCut + udpCut + int(earlyCut.Load()), older + httpOlder + udpOlder + int(earlyOlder.Load())
 }

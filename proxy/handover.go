@@ -173,8 +173,7 @@ func (p *Proxy) Retire(ctx context.Context) DrainReport {
 		}
 	}
 	defer giveUpMemory(&p.forwarders, rules)()
-	p.forwarders.http.AwaitQuiet(ctx, retireQuiet)
-	cut, older := p.forwarders.finish(ctx, drain.since)
+	cut, older := p.forwarders.finish(ctx, drain.since, retireQuiet)
 	report := DrainReport{Finished: max(drain.inFlight-older, 0), Cut: cut}
 	p.log.Info("upgrade: all connections of the old process have ended", "finished", report.Finished, "cut", report.Cut)
 	return report

@@ -201,7 +201,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 	p.updater.Stop()
 	cutNow, cutNowDone := context.WithCancel(context.Background())
 	cutNowDone()
-	p.forwarders.finish(cutNow, p.state.drain.since)
+	p.forwarders.finish(cutNow, p.state.drain.since, 0)
 	p.forwarders.tcp.Close()
 	cancel()
 	if err = <-loops; err != nil {

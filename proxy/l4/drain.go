@@ -54,6 +54,27 @@ func (f *Forwarder) Drain(ctx context.Context, since time.Time) (cut, older int)
 	return cut, older
 }
 
+// Taper resets connections that have been idle for the duration quiet shortly before the deadline, if too many would be reset
+// then. It calls cut for each, on its loop, with whether it began before since. Taper returns at once.
+func (f *Forwarder) Taper(ctx context.Context, deadline, since time.Time, quiet time.Duration, cut func(older bool)) {
+	for loop, w := range f.crews {
+		loop.Post(func() {
+			walk.Taper(ctx, loop, &w.relays, len(f.crews), time.Until(deadline), func(r *relay) {
+				if r.idleFor(quiet) {
+					cut(r.began.Before(since))
+					r.cut(cutOff)
+				}
+			})
+		})
+	}
+}
+
+// idleFor reports whether the relay has been silent for some time, and has no data or answer to deliver.
+func (r *relay) idleFor(quiet time.Duration) bool {
+	return r.phase == relaying && !r.asked && !r.server.eof && r.crew.loop.Now()-r.moved >= quiet &&
+		r.client.conn.Pending()+r.server.conn.Pending() == 0
+}
+
 // visit calls look on every loop that has not ended, and returns the sums of
 // the results.
 func (f *Forwarder) visit(look func(*crew) (int, int)) (a, b int) {

@@ -59,6 +59,7 @@ type relay struct {
 	serverName string // name of the server that accepted the connection
 
 	phase phase
+	asked bool       // The client has sent the latest data, so it may be waiting for an answer.
 	timer loop.Timer // timeout of the present phase
 
 	// Times by the loop's clock.
@@ -101,6 +102,7 @@ func (s *side) other() *side {
 // Data implements [loop.Handler].
 func (s *side) Data(b []byte) {
 	r := s.r
+	r.asked = s == &r.client
 	switch r.phase {
 	case awaitHeader, awaitHello, awaitFirst:
 		r.listen(b)
@@ -151,7 +153,7 @@ func (s *side) splice() {
 
 // Spliced implements [loop.SpliceHandler].
 func (s *side) Spliced(n int) (more bool) {
-	s.r.moved = s.r.crew.loop.Now()
+	s.r.moved, s.r.asked = s.r.crew.loop.Now(), s == &s.r.client
 	s.bytes += int64(n)
 	if n >= much {
 		s.busy = spliceAfter

@@ -127,6 +127,19 @@ func (s *Server) Drain(ctx context.Context) (cut, older int) {
 	return 0, 0
 }
 
+// Taper resets tunnels that have been idle for the duration quiet shortly before the deadline, if too many would be reset
+// then. It calls cut for each, on its loop, with whether it began before the last Mark. Taper returns at once.
+func (s *Server) Taper(ctx context.Context, deadline time.Time, quiet time.Duration, cut func(older bool)) {
+	s.post(func(w *worker) {
+		walk.Taper(ctx, w.loop, &w.sessions, len(s.loops), time.Until(deadline), func(c *session) {
+			if c.phase == tunnel && w.loop.Now()-c.x.watchdog.moved >= quiet && c.conn.Pending()+c.x.attempt.up.pending() == 0 {
+				_, older := c.abort()
+				cut(older > 0)
+			}
+		})
+	})
+}
+
 // AwaitDelivery waits until the connections that have ended have delivered their last data, or ctx ends.
 func (s *Server) AwaitDelivery(ctx context.Context) {
 	look := time.NewTicker(10 * time.Millisecond)

@@ -22,17 +22,13 @@ type Pace struct {
 	filled              time.Duration // when tokens were added last
 	walking             bool
 	rested              time.Duration // No walk starts before this time.
-	timer               loop.Timer
 }
 
 // Plan sets the rate for a loop that has some connections, and is one of several loops. All can be closed within a third of
 // the time left, which leaves the rest for requests in flight. If left is 0, there is no deadline. The rate of a walk
 // that is under way only rises.
 func (p *Pace) Plan(connections, loops int, left time.Duration) {
-	rate := leastRate / float64(loops)
-	if left != 0 {
-		rate = max(rate, 3*float64(connections)/max(left, time.Millisecond).Seconds())
-	}
+	rate := closeRate(connections, loops, left)
 	if p.walking {
 		rate = max(rate, p.rate)
 	}
@@ -43,12 +39,23 @@ func (p *Pace) Plan(connections, loops int, left time.Duration) {
 	}
 }
 
+func closeRate(connections, loops int, left time.Duration) float64 {
+	rate := leastRate / float64(loops)
+	if left != 0 {
+		rate = max(rate, 3*float64(connections)/max(left, time.Millisecond).Seconds())
+	}
+	return rate
+}
+
 // Walking reports whether a walk is under way.
 func (p *Pace) Walking() bool { return p.walking }
 
-func (p *Pace) allows(now time.Duration) bool {
+func (p *Pace) delay(now time.Duration) time.Duration {
 	p.tokens, p.filled = min(p.tokens+p.rate*(now-p.filled).Seconds(), p.burst), now
-	return p.tokens >= 1
+	if p.tokens < 1 {
+		return loop.Tick
+	}
+	return 0
 }
 
 // Paced is like [Each], but waits whenever visit has closed as many connections as p allows. It does nothing if p's last walk
@@ -57,13 +64,13 @@ func Paced[T any](l loop.Loop, p *Pace, list *[]T, visit func(T) (closed bool)) 
 	if p.walking || l.Now() < p.rested {
 		return
 	}
-	w := &walk[T]{loop: l, list: list, left: len(*list), pace: p}
+	w := &walk[T]{loop: l, list: list, left: len(*list), delay: func() time.Duration { return p.delay(l.Now()) }}
 	w.visit = func(element T) {
 		if visit(element) {
 			p.tokens--
 		}
 	}
 	w.done = func() { p.walking, p.rested = false, l.Now()+time.Duration(len(*list))*restFor }
-	p.walking, p.timer.Fire = true, w.run
+	p.walking = true
 	w.run()
 }

@@ -5,6 +5,9 @@
 package walk
 
 import (
+	"math"
+	"time"
+
 	"github.com/pharos-lb/pharos/proxy/loop"
 )
 
@@ -32,17 +35,26 @@ type walk[T any] struct {
 	left  int // The elements from this index on have been visited.
 	visit func(T)
 	done  func()
-	pace  *Pace // nil: no limit
+	delay func() time.Duration // how long the next visit must wait, or never; nil: no limit
+	timer loop.Timer
 }
+
+// never is the delay that ends a walk.
+const never time.Duration = math.MaxInt64
 
 func (w *walk[T]) run() {
 	for n := 1; ; n++ {
 		if w.left = min(w.left, len(*w.list)); w.left == 0 {
 			break
 		}
-		if w.pace != nil && !w.pace.allows(w.loop.Now()) {
-			w.loop.Arm(&w.pace.timer, loop.Tick)
-			return
+		if w.delay != nil {
+			if delay := w.delay(); delay == never {
+				break
+			} else if delay > 0 {
+				w.timer.Fire = w.run
+				w.loop.Arm(&w.timer, max(delay, loop.Tick))
+				return
+			}
 		}
 		w.left--
 		w.visit((*w.list)[w.left])

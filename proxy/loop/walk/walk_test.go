@@ -1,6 +1,7 @@
 package walk
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -70,4 +71,38 @@ func TestClosesAreSpreadWithinTheDeadline(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestATaperClosesAsLateAsItsRateAllows(t *testing.T) {
+	for name, c := range map[string]struct {
+		connections, leave int // leave end by themselves
+		left, first        time.Duration
+	}{
+		"few stay until the deadline": {atOnce, 0, time.Minute, time.Minute},
+		"a distant deadline":          {21000, 0, time.Minute, 50 * time.Second},
+		"a near deadline":             {301000, 0, 9 * time.Second, 6 * time.Second},
+		"some end by themselves":      {21000, 10000, time.Minute, 55 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l, list, first := inmem.New(), listOf(c.connections), c.left
+			Taper(t.Context(), l, &list, 1, c.left, func(e *element) { first = min(first, l.Now()); remove(&list, e) })
+			list = list[:len(list)-c.leave]
+			for l.Run(); l.Now() < c.left; l.Run() {
+				l.Advance(loop.Tick)
+			}
+			if first < c.first || first > c.first+2*loop.Tick || len(list) != atOnce {
+				t.Errorf("the first has closed after %v, want %v; %d are left, want %d", first, c.first, len(list), atOnce)
+			}
+		})
+	}
+}
+
+// After a drain, the list gets new connections.
+func TestATaperStopsWithItsContext(t *testing.T) {
+	l, list := inmem.New(), listOf(5*atOnce)
+	ctx, cancel := context.WithCancel(t.Context())
+	Taper(ctx, l, &list, 1, time.Minute, func(*element) { t.Fatal("an element was visited") })
+	cancel()
+	l.Advance(2 * time.Minute)
+	l.Run()
 }
