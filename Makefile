@@ -72,7 +72,7 @@ bench-idle: deps-lab deps-failover build build-bench ## an idle node compared wi
 	@bin/pharos-bench idle $(if $(CHECK),--check) $(if $(RECORD),--record lab/bench/goal/ratios.txt)
 bench-l4: deps-lab deps-failover build build-bench ## a forwarded connection compared with nftables and HAProxy; CHECK=1 and RECORD=1 as for bench
 	@bin/pharos-bench l4 $(if $(CHECK),--check) $(if $(RECORD),--record lab/bench/goal/ratios.txt)
-bench-million: build build-bench ## one node holds COUNT idle connections (default 1000000), in a virtual machine if necessary
+bench-million: deps-bench build build-bench ## one node holds COUNT idle connections (default 1000000), in a virtual machine if necessary
 	@lab/bench/million/run.sh bin '$(or $(COUNT),1000000)' $(if $(REST),--rest '$(REST)')
 profile: deps-lab deps-bench build-bench ## record the CPU profile that the compiler optimizes the binary for
 	@$(PLAIN) lab/bench/profile.sh

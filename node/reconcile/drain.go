@@ -121,7 +121,6 @@ func (r *Reconciler) finish(ctx context.Context, flows, older int) proxy.DrainRe
 // next phase, and how long the current one took. flows is the number of flows in the kernel
 // when the drain began.
 func (r *Reconciler) awaitPhase(ctx context.Context, state drainPlan, flows int) (drainPlan, time.Duration) {
-	ticker := time.Tick(drainPoll)
 	for {
 		now := time.Now()
 		o := drainObservation{Accepted: accepted(r.Traffic()), Expired: ctx.Err() != nil}
@@ -135,7 +134,7 @@ func (r *Reconciler) awaitPhase(ctx context.Context, state drainPlan, flows int)
 		state = next
 		select {
 		case <-ctx.Done():
-		case <-ticker:
+		case <-time.After(max(drainPoll, 4*time.Since(now))): // Counting a million connections must not keep the loops busy.
 		}
 	}
 }

@@ -1,5 +1,5 @@
 // Package million measures one node while it holds many idle connections: HTTP, HTTPS, WebSockets and TCP in equal parts.
-// It must run in the namespaces that bench.Enter creates. run.sh starts a virtual machine if this one allows too few descriptors.
+// It must run in the namespaces that bench.Enter creates. run.sh starts User-mode Linux if this one allows too few descriptors.
 package million
 
 import (
