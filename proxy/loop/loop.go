@@ -103,7 +103,7 @@ type Handler interface {
 	Opened()
 	// Data is called with received bytes. b is valid only during the call.
 	Data(b []byte)
-	// Drained is called when Pending has fallen to 0 from a higher value.
+	// Drained is called when Pending has fallen to 0 from a higher value, and for [Socket.AwaitRoom].
 	Drained()
 	// EOF is called when the peer has closed its sending side. It may still
 	// receive.
@@ -137,6 +137,11 @@ type Socket interface {
 	// long as Pending is 0 and nobody calls Send, another goroutine may write to it. The descriptor
 	// does not block, so a write may send only a part.
 	Duplicate() (fd int, err error)
+	// Lend returns the socket's own descriptor, to which the caller may write on the loop until it next calls a
+	// method of the Conn. It reports false if earlier data is unsent, or if nothing more can be sent.
+	Lend() (fd int, ok bool)
+	// AwaitRoom causes a call of Handler.Drained once the socket takes more data, although nothing is pending.
+	AwaitRoom()
 }
 
 // Gatherer is an optional interface of a Conn that collects the data of several calls of Send for one system call.

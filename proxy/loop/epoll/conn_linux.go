@@ -40,6 +40,7 @@ type conn struct {
 	readable   bool // an edge reported data, and no read since then has found the socket empty
 	hangup     bool // an edge reported the peer's FIN, so a short read does not mean that the socket is empty
 	urgent     bool // an edge reported TCP's urgent mark, at which a read or a splice stops although more follows
+	wantsRoom  bool // see AwaitRoom
 	paused     bool
 	eof        bool
 	finish     bool // shut down writing after out was sent
@@ -81,6 +82,23 @@ func (c *conn) Duplicate() (int, error) {
 		return -1, unix.EBADF
 	}
 	return socket.Duplicate(c.fd)
+}
+
+// Lend implements [loop.Socket].
+func (c *conn) Lend() (fd int, ok bool) {
+	c.flow.Sent()
+	return c.fd, !c.dead && !c.connecting && !c.closing && !c.finish && c.broken == nil && c.Pending() == 0
+}
+
+// AwaitRoom implements [loop.Socket]. The edge may have passed already, so it makes epoll check the socket again.
+func (c *conn) AwaitRoom() {
+	if c.dead || c.closing {
+		return
+	}
+	c.wantsRoom = true
+	if err := c.loop.control(unix.EPOLL_CTL_MOD, c.slot, c.fd, connEvents); err != nil {
+		c.fail(err)
+	}
 }
 
 // Descriptor implements [socket.Dialled].
@@ -132,6 +150,17 @@ func (c *conn) fail(err error) {
 	c.shut()
 	if h != nil {
 		c.loop.failed.Add(h, err)
+	}
+}
+
+// writable is called when the kernel has room again, or the socket has failed.
+func (c *conn) writable(failed bool) {
+	wanted := c.wantsRoom
+	c.wantsRoom = false
+	if c.Pending() > 0 {
+		c.flush()
+	} else if wanted && !failed && c.broken == nil && c.handler != nil {
+		c.handler.Drained()
 	}
 }
 
@@ -261,7 +290,7 @@ func (c *conn) event(events uint32) {
 			return
 		}
 	} else if events&unix.EPOLLOUT != 0 {
-		c.flush()
+		c.writable(events&unix.EPOLLERR != 0)
 		if c.from != nil && c.from.stream.Holds() {
 			c.from.pump()
 		}

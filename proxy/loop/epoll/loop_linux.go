@@ -191,8 +191,12 @@ func (l *Loop) take(c *conn, a *acceptor) int {
 
 // register makes epoll report the events of a descriptor to the owner of a slot.
 func (l *Loop) register(slot, fd int, events uint32) error {
+	return l.control(unix.EPOLL_CTL_ADD, slot, fd, events)
+}
+
+func (l *Loop) control(operation, slot, fd int, events uint32) error {
 	ev := unix.EpollEvent{Events: events, Fd: int32(slot), Pad: int32(l.slots[slot].generation)}
-	return os.NewSyscallError("epoll_ctl", unix.EpollCtl(l.epfd, unix.EPOLL_CTL_ADD, fd, &ev))
+	return os.NewSyscallError("epoll_ctl", unix.EpollCtl(l.epfd, operation, fd, &ev))
 }
 
 func (l *Loop) remove(i int) {

@@ -14,9 +14,10 @@ import (
 
 // In these tests, reading stops although the socket has more, and no further event comes.
 var stallTests = map[string]func(*testing.T, Engine){
-	"urgent data, copied":           testUrgentCopied,
-	"urgent data, spliced":          testUrgentSpliced,
-	"the receiver of a splice ends": testSpliceOrphaned,
+	"urgent data, copied":            testUrgentCopied,
+	"urgent data, spliced":           testUrgentSpliced,
+	"the receiver of a splice ends":  testSpliceOrphaned,
+	"the owner writes to the socket": testLent,
 }
 
 // sendUrgent sends "before" and "after" with an urgent byte between them, as Telnet and FTP do to
@@ -97,4 +98,41 @@ func testSpliceOrphaned(t *testing.T, e Engine) {
 		reset(receiver)
 	})
 	wait(t, "the end of the source", from.eof)
+}
+
+// testLent fills a socket past the engine, and waits for room, both before and after the peer has made some.
+func testLent(t *testing.T, e Engine) {
+	both(t, e, func(t *testing.T, l *testLoop, c *check, peer *net.TCPConn) {
+		s, piece := c.Conn.(loop.Socket), make([]byte, loop.ReadSize)
+		for _, early := range []bool{true, false} {
+			var sent int64
+			l.do(func() {
+				fd, ok := s.Lend()
+				for ok {
+					n, err := unix.Write(fd, piece)
+					sent, ok = sent+int64(max(n, 0)), err == nil
+				}
+				if early {
+					s.AwaitRoom()
+				}
+			})
+			if _, err := io.CopyN(io.Discard, peer, sent); err != nil || sent == 0 {
+				t.Fatalf("reading %d bytes: %v", sent, err)
+			}
+			if !early {
+				l.settle()
+				l.do(s.AwaitRoom)
+			}
+			wait(t, "room in the socket", c.drained)
+		}
+		l.do(func() {
+			for c.Pending() == 0 {
+				c.Send(piece)
+			}
+			if _, ok := s.Lend(); ok {
+				t.Error("the socket is lent although data is pending")
+			}
+			c.Abort()
+		})
+	}, nil)
 }

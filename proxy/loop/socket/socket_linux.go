@@ -223,6 +223,9 @@ func AcceptWaiting(listener, most int, room func() int, accepted func(fd int, pe
 // Send sends as much of b as the kernel accepts. b must not be empty.
 func Send(fd int, b []byte) (int, unix.Errno) { return send(fd, b, 0) }
 
+// SendMore is like Send, but lets b share a packet with the data that the caller sends next.
+func SendMore(fd int, b []byte) (int, unix.Errno) { return send(fd, b, unix.MSG_MORE) }
+
 // SendLast is like Send, for the last bytes of a stream. If the kernel accepts
 // all of them, SendLast also ends the stream, and the FIN travels in the same
 // packet as they do.

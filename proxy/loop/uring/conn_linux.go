@@ -47,18 +47,19 @@ type conn struct {
 	watching   bool // a poll that waits for a reset
 	awaiting   bool // a poll that waits for data to splice
 
-	readable bool // there may be more data to read
-	woken    bool // the poll has reported data to splice, and pump has not run since
-	erred    bool // the poll has seen an error, which the receive should report
-	told     bool // the handler was told that c is broken
-	tight    bool // The next piece is sent at once, since a gathered one would hide from its source that the socket is full.
-	paused   bool
-	eof      bool // the handler's EOF was called
-	finish   bool // shut down writing after all data was sent
-	closing  bool // close when the peer has got all data
-	dead     bool // fd is closed, or will be at the end of the round
-	queued   bool // in loop.turns
-	held     bool // in loop.held
+	readable  bool // there may be more data to read
+	woken     bool // the poll has reported data to splice, and pump has not run since
+	erred     bool // the poll has seen an error, which the receive should report
+	told      bool // the handler was told that c is broken
+	tight     bool // The next piece is sent at once, since a gathered one would hide from its source that the socket is full.
+	wantsRoom bool // see AwaitRoom
+	paused    bool
+	eof       bool // the handler's EOF was called
+	finish    bool // shut down writing after all data was sent
+	closing   bool // close when the peer has got all data
+	dead      bool // fd is closed, or will be at the end of the round
+	queued    bool // in loop.turns
+	held      bool // in loop.held
 }
 
 // watchAfter is the delay after which a connection starts a poll to detect

@@ -236,11 +236,29 @@ func (c *conn) awaitWritable() {
 	}
 }
 
-// writable processes the completion of that poll. Errors are noticed when
+// Lend implements [loop.Socket].
+func (c *conn) Lend() (fd int, ok bool) {
+	c.flow.Sent()
+	return c.fd, !c.dead && !c.connecting && !c.closing && !c.finish && c.broken == nil && !c.unsent()
+}
+
+// AwaitRoom implements [loop.Socket].
+func (c *conn) AwaitRoom() {
+	if !c.dead && !c.closing {
+		c.wantsRoom = true
+		c.awaitWritable()
+	}
+}
+
+// writable processes the completion of the poll for room. Errors are noticed when
 // sending fails.
 func (c *conn) writable(int32) {
-	c.polling = false
-	if c.sending != sendFlying {
+	wanted := c.wantsRoom
+	c.polling, c.wantsRoom = false, false
+	switch {
+	case wanted && c.Pending() == 0 && c.broken == nil && c.handler != nil:
+		c.handler.Drained()
+	case c.sending != sendFlying:
 		c.flush()
 	}
 	if c.from != nil && c.from.stream.Holds() {
