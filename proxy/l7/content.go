@@ -1,29 +1,34 @@
 package l7
 
 import (
-	"os"
+	"io"
 	"strconv"
 	"sync"
+	"syscall"
 
 	"github.com/pharos-lb/pharos/proxy/l7/reason"
 	"github.com/pharos-lb/pharos/proxy/l7/reply"
 	"github.com/pharos-lb/pharos/proxy/loop"
 	"github.com/pharos-lb/pharos/proxy/loop/socket"
+	"github.com/pharos-lb/pharos/proxy/pagecache"
 	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/wire/http1"
 )
 
-// content is an upstream that sends a step's response in place of a server's. It reads files on a goroutine, one
-// piece each time the client has taken the previous one.
+// content is an upstream that sends a step's response in place of a server's, one piece each time the client has taken
+// the previous one. The loop sends what is in memory, and a goroutine whatever may need a disk.
 type content struct {
 	x      *exchange // nil: it has ended
 	c      *step.Content
-	at     int64 // This many bytes of the body were passed on.
+	memory step.Memory     // It has the body, unless it is nil.
+	file   *pagecache.File // So has this.
+	offset int64           // of the body in memory and file
+	at     int64           // This many bytes of the body were passed on.
 	flow   loop.Flow
 	length [20]byte // This is the memory for the value of Content-Length.
-	busy   bool     // Another goroutine reads or sends, or a piece waits for its turn.
+	busy   bool     // Another goroutine reads or sends, or the content waits for its turn.
 	copies bool     // sendfile(2) does not work for this file or connection
-	full   bool     // the last sendfile(2) has filled the socket's buffer
+	cold   bool     // A part of the file was not cached. The next ones may seem so while the disk still reads them ahead.
 }
 
 const (
@@ -31,13 +36,12 @@ const (
 	maxReads = 64
 	// pieceOfFile is how much of a file is read at a time.
 	pieceOfFile = 128 << 10
-	// sendFrom is the least number of remaining bytes for which sendfile(2) is used.
+	// sendFrom is the least length of a body for which sendfile(2) is used.
 	sendFrom = 32 << 10
 	// sendAtOnce limits the bytes that are sent before other files have their turn.
 	sendAtOnce = 4 << 20
-	// wakingPiece is sent through the engine when sendfile(2) has filled the socket. The engine then reports when
-	// there is room again.
-	wakingPiece = 32 << 10
+	// sendInTurn and copyInTurn are the same for the loop, with and without sendfile(2).
+	sendInTurn, copyInTurn = socket.MostUnsent, 256 << 10
 )
 
 // serve answers the request with a step's content.
@@ -64,7 +68,9 @@ func (a *answer) serve(c *step.Content) {
 		u.end()
 		return
 	}
+	u.locate()
 	switch b := c.Body; {
+	case u.sendCached():
 	case u.mustWait(b):
 		u.busy = true
 		x.w.turns.AddBulk(&piece{of: u, b: b}, &u.flow)
@@ -78,6 +84,19 @@ func (a *answer) serve(c *step.Content) {
 }
 
 var nameLength = []byte("Content-Length")
+
+// locate finds out whether the loop can get at the body.
+func (u *content) locate() {
+	if u.c.File == nil {
+		return
+	}
+	var outer io.ReaderAt
+	outer, u.offset, _ = u.c.File.Outer()
+	u.file, _ = outer.(*pagecache.File)
+	if u.memory, _ = outer.(step.Memory); u.memory != nil && u.socket() != nil {
+		u.file = u.memory.File()
+	}
+}
 
 // pass sends a piece, and reports whether the exchange continues.
 func (u *content) pass(b []byte) bool {
@@ -109,10 +128,68 @@ func (u *content) next() {
 		u.end()
 	case u.x.answer.pending() > 0:
 		u.x.answer.tellHeld()
-	case u.send():
+	case u.sendCached(), u.send():
+	case u.memory != nil, u.file != nil && u.file.Local():
+		u.awaitTurn()
 	default:
 		u.read()
 	}
+}
+
+// awaitTurn makes the loop call Again. Pieces are copied only then: within a callback of an HTTP/2 connection, they would
+// not count as pending, so each of its streams would add one.
+func (u *content) awaitTurn() {
+	u.busy = true
+	switch w := u.x.w; {
+	case w.turns == nil:
+		w.loop.Post(u.Again)
+	case w.turns.Congested():
+		w.turns.AddBulk(u, &u.flow)
+	default:
+		w.turns.Add(u, &u.flow)
+	}
+}
+
+// Again implements [loop.Waiter].
+func (u *content) Again() {
+	u.busy = false
+	switch {
+	case u.x == nil:
+		u.close()
+	case u.congested():
+		u.awaitTurn()
+	case u.x.answer.pending() > 0:
+		u.x.answer.tellHeld()
+	case u.sendCached(), u.send():
+	default:
+		u.copyCached()
+	}
+}
+
+// copyCached passes on pieces that are in memory, for one turn.
+func (u *content) copyCached() {
+	buffer := pieces.Get().(*[pieceOfFile]byte)
+	defer pieces.Put(buffer)
+	for end := min(u.at+copyInTurn, u.c.Length); u.at < end && u.x.answer.pending() == 0; {
+		b := buffer[:min(pieceOfFile, u.c.Length-u.at)]
+		if u.memory != nil {
+			piece := u.memory.Piece(u.offset + u.at)
+			b = piece[:min(len(piece), len(b))]
+		} else if b = b[:u.file.ReadCached(b, u.offset+u.at)]; len(b) == 0 {
+			u.read()
+			return
+		}
+		u.x.watchdog.touch()
+		u.busy = true // A piece that makes the client's connection resume must not start the next one.
+		continues := u.pass(b)
+		if u.busy = false; !continues {
+			if u.x == nil {
+				u.close()
+			}
+			return
+		}
+	}
+	u.next()
 }
 
 // pieces are buffers of reads.
@@ -121,11 +198,7 @@ var pieces = sync.Pool{New: func() any { return new([pieceOfFile]byte) }}
 // read reads a piece on another goroutine.
 func (u *content) read() {
 	u.busy = true
-	most := int64(pieceOfFile)
-	if u.full {
-		u.full, most = false, wakingPiece
-	}
-	most = min(most, u.c.Length-u.at)
+	most := min(pieceOfFile, u.c.Length-u.at)
 	w, at, file := u.x.w, u.at, u.c.File
 	go func() {
 		p := &piece{of: u, buffer: pieces.Get().(*[pieceOfFile]byte)}
@@ -165,8 +238,10 @@ func (p *piece) Again() {
 
 // mustWait reports whether b has to take turns with the loop's bulk transfers.
 func (u *content) mustWait(b []byte) bool {
-	return len(b) >= loop.BulkFrom && u.x != nil && u.x.w.turns != nil && u.x.w.turns.Congested()
+	return len(b) >= loop.BulkFrom && u.x != nil && u.congested()
 }
+
+func (u *content) congested() bool { return u.x.w.turns != nil && u.x.w.turns.Congested() }
 
 // got sends a piece that was read from the file.
 func (u *content) got(b []byte, err error) {
@@ -185,18 +260,64 @@ func (u *content) got(b []byte, err error) {
 	}
 }
 
-// send sends a large part of a file with sendfile(2), which saves copying it through the process. It reports false
-// if that is not possible now.
-func (u *content) send() bool {
-	x, left := u.x, u.c.Length-u.at
-	if left < sendFrom || u.copies || u.full || x.answer.inspection != nil || x.steps.effects.needsBody() {
+// socket returns the client's socket if sendfile(2) suits the body, and nil otherwise. That saves copying the
+// body through the process.
+func (u *content) socket() loop.Socket {
+	x := u.x
+	if u.c.Length < sendFrom || u.copies || x.answer.inspection != nil || x.steps.effects.needsBody() {
+		return nil
+	}
+	to, _ := x.down.direct().(loop.Socket)
+	return to
+}
+
+// sendCached calls sendfile(2) on the loop, or waits for a turn to do so. It reports false if that is not possible now.
+func (u *content) sendCached() bool {
+	to := u.socket()
+	if to == nil || u.file == nil || u.cold {
 		return false
 	}
-	outer, offset, _ := u.c.File.Outer()
-	file, isFile := outer.(*os.File)
-	to, isSocket := x.down.direct().(loop.Socket)
-	if !isFile || !isSocket {
-		u.copies = true
+	x, at, most := u.x, u.offset+u.at, min(u.c.Length-u.at, sendInTurn)
+	if u.congested() {
+		x.down.flush()
+		u.awaitTurn()
+		return true
+	}
+	fd, ok := to.Lend()
+	if !ok {
+		return false
+	}
+	if u.cold = !u.file.Cached(at, most); u.cold {
+		return false
+	}
+	if head := x.w.out; len(head) > 0 {
+		n, _ := socket.SendMore(fd, head)
+		if x.w.out = head[:copy(head, head[n:])]; n < len(head) {
+			return false // The engine sends the rest, or gets the error.
+		}
+	}
+	n, err := u.file.SendCached(fd, at, most)
+	if x.w.turns != nil {
+		x.w.turns.Spliced(&u.flow, n, false)
+	}
+	switch u.count(int64(n)); {
+	case err != nil && err != syscall.EAGAIN:
+		u.copies = true // Copying reports the real error.
+		return false
+	case int64(n) < most:
+		to.AwaitRoom()
+	case u.at < u.c.Length:
+		u.awaitTurn()
+	default:
+		u.end()
+	}
+	return true
+}
+
+// send calls sendfile(2) on another goroutine. It reports false if that is not possible now.
+func (u *content) send() bool {
+	x, to, left := u.x, u.socket(), u.c.Length-u.at
+	if to == nil || u.file == nil || u.memory != nil {
 		return false
 	}
 	fd, err := to.Duplicate()
@@ -204,12 +325,13 @@ func (u *content) send() bool {
 		return false // the engine still has bytes to send
 	}
 	u.busy = true
-	loop, reads, at := x.w.loop, x.w.reads, offset+u.at
+	loop, reads, at := x.w.loop, x.w.reads, u.offset+u.at
 	go func() {
 		reads <- struct{}{}
-		n, outcome := socket.SendFile(fd, file, at, min(left, sendAtOnce))
+		n, outcome := socket.SendFile(fd, u.file.File, at, min(left, sendAtOnce))
+		u.file.WasRead(at, n)
 		<-reads
-		if !loop.Post(func() { u.sent(n, outcome) }) {
+		if !loop.Post(func() { u.sent(to, n, outcome) }) {
 			u.orphaned()
 		}
 	}()
@@ -217,19 +339,27 @@ func (u *content) send() bool {
 }
 
 // sent continues after the system has sent n bytes.
-func (u *content) sent(n int64, why socket.SendOutcome) {
+func (u *content) sent(to loop.Socket, n int64, why socket.SendOutcome) {
 	u.busy = false
 	if u.x == nil {
 		u.close()
 		return
 	}
+	u.count(n)
+	if u.copies = why == socket.SendRefused; why == socket.SendFull {
+		to.AwaitRoom()
+	} else {
+		u.next()
+	}
+}
+
+// count records that the system has sent n bytes.
+func (u *content) count(n int64) {
 	u.at += n
 	u.x.answer.bytes += n
-	u.copies, u.full = why == socket.SendRefused, why == socket.SendFull
 	if n > 0 {
 		u.x.watchdog.touch()
 	}
-	u.next()
 }
 
 // close releases the file once nobody reads it.

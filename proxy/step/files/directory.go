@@ -11,6 +11,7 @@ import (
 
 	"github.com/pharos-lb/pharos/proxy/budget"
 	"github.com/pharos-lb/pharos/proxy/localfile"
+	"github.com/pharos-lb/pharos/proxy/pagecache"
 )
 
 // Directory is a [Store] of the files below a directory of this node. Neither a name nor a symbolic
@@ -59,6 +60,7 @@ func (d Directory) Open(name string) (*File, error) {
 	if info.IsDir() || info.Size() <= inMemory {
 		return opened, nil
 	}
+	opened.Data = pagecache.New(f)
 	opened.whole = headOf(opened, typeOf(name, ""), 0, nil).fields()
 	return openFiles.share(cacheKey{d, name}, opened, info), nil
 }
