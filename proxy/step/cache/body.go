@@ -3,6 +3,7 @@ package cache
 import (
 	"io"
 
+	"github.com/pharos-lb/pharos/proxy/pagecache"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
@@ -13,6 +14,7 @@ const chunk = 64 << 10
 type body struct {
 	chunks [][]byte
 	length int64
+	hot    *hotCopy // It is nil for a body of one chunk, and until the body is complete.
 }
 
 // needs returns how much memory the body takes when n more bytes come.
@@ -33,11 +35,22 @@ func (b *body) write(piece []byte) {
 	}
 }
 
+// Piece implements [step.Memory].
+func (b *body) Piece(at int64) []byte { return b.chunks[at/chunk][at%chunk:] }
+
+// File implements [step.Memory].
+func (b *body) File() *pagecache.File {
+	if b.hot == nil {
+		return nil
+	}
+	return b.hot.of(b)
+}
+
 // ReadAt implements [io.ReaderAt].
 func (b *body) ReadAt(to []byte, at int64) (int, error) {
 	n := 0
 	for n < len(to) && at < b.length {
-		copied := copy(to[n:], b.chunks[at/chunk][at%chunk:])
+		copied := copy(to[n:], b.Piece(at))
 		n, at = n+copied, at+int64(copied)
 	}
 	if n < len(to) {
@@ -47,13 +60,13 @@ func (b *body) ReadAt(to []byte, at int64) (int, error) {
 }
 
 // fill makes a part of b the body of c.
-func (b *body) fill(c *step.Content, part span) {
-	if c.Length = part.length; c.Length == 0 {
+func (b *body) fill(c *step.Content, part step.Span) {
+	if c.Length = part.Length; c.Length == 0 {
 		return
 	}
-	first := b.chunks[part.from/chunk][part.from%chunk:]
+	first := b.Piece(part.From)
 	if c.Body = first[:min(int64(len(first)), c.Length)]; c.Length > int64(len(c.Body)) {
-		c.File = io.NewSectionReader(b, part.from, part.length)
+		c.File = io.NewSectionReader(b, part.From, part.Length)
 	}
 }
 

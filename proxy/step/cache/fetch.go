@@ -203,6 +203,9 @@ func (f *fetch) Read(piece []byte, last bool) {
 	}
 	e.body.write(piece)
 	if last {
+		if e.body.length > chunk {
+			e.body.hot = &hotCopy{store: f.store}
+		}
 		e.size += e.body.memory()
 		f.end(e)
 	}

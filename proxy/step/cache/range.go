@@ -2,11 +2,9 @@ package cache
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -14,41 +12,12 @@ import (
 	"github.com/pharos-lb/pharos/proxy/wire/http1"
 )
 
-// span is a part of a body. An empty one stands for a range that the body cannot satisfy.
-type span struct{ from, length int64 }
-
-// parseRange returns the part of a body that Range selects (RFC 9110 section 14.1.2). It reports false if the field is to be
-// ignored, since it is invalid, or has another unit or several ranges.
-func parseRange(value []byte, size int64) (span, bool) {
-	unit, spec, _ := bytes.Cut(value, []byte("="))
-	before, after, dashed := bytes.Cut(bytes.Trim(spec, " \t,"), []byte("-"))
-	first, hasFirst := position(before)
-	last, hasLast := position(after)
-	switch {
-	case !http1.EqualFold(unit, "bytes"), !dashed:
-		return span{}, false
-	case len(before) == 0 && hasLast: // a suffix
-		return span{size - min(last, size), min(last, size)}, true
-	case hasFirst && len(after) == 0:
-		last = size
-	case !hasFirst, !hasLast, last < first:
-		return span{}, false
-	}
-	return span{first, max(min(last, size-1)-first+1, 0)}, true
-}
-
-// position parses a byte position. One that overflows counts as the greatest.
-func position(text []byte) (int64, bool) {
-	n, err := strconv.ParseUint(string(text), 10, 62)
-	return int64(n), err == nil || errors.Is(err, strconv.ErrRange) && len(bytes.Trim(text, "0123456789")) == 0
-}
-
 // part returns the part of e that the client asks for. It reports false if the client gets all of e.
-func (q *query) part(e *entry) (span, bool) {
+func (q *query) part(e *entry) (step.Span, bool) {
 	if q.ranges == nil || e.status != http.StatusOK || e.indivisible || e.body.length == 0 || q.ifRange != nil && !e.identifiedBy(q.ifRange) {
-		return span{}, false
+		return step.Span{}, false
 	}
-	return parseRange(q.ranges, e.body.length)
+	return step.ParseRange(q.ranges, e.body.length)
 }
 
 // identifiedBy reports whether the value of If-Range is a strong validator of e (RFC 9110 sections 13.1.5 and 8.8.2.2).
@@ -73,8 +42,8 @@ func (s *Step) divides(fields []http1.Field) bool {
 }
 
 // fillRange makes c the response with a part of e (RFC 9110 sections 15.3.7 and 15.5.17).
-func (e *entry) fillRange(c *step.Content, part span) {
-	if part.length == 0 { // Without the stored fields, no other cache stores this response for the whole resource.
+func (e *entry) fillRange(c *step.Content, part step.Span) {
+	if part.Length == 0 { // Without the stored fields, no other cache stores this response for the whole resource.
 		c.Status = http.StatusRequestedRangeNotSatisfiable
 		c.Fields = append(c.Fields, step.Field("Content-Range", fmt.Sprintf("bytes */%d", e.body.length)))
 		return
@@ -85,14 +54,14 @@ func (e *entry) fillRange(c *step.Content, part span) {
 			c.Fields = append(c.Fields, f)
 		}
 	}
-	c.Fields = append(c.Fields, step.Field("Content-Range", fmt.Sprintf("bytes %d-%d/%d", part.from, part.from+part.length-1, e.body.length)))
+	c.Fields = append(c.Fields, part.ContentRange(e.body.length))
 	e.body.fill(c, part)
 }
 
 // completeLength returns the length of the whole body by the fields of a 206 response, and reports whether they state it.
 func completeLength(fields []http1.Field) (int64, bool) {
 	_, length, _ := bytes.Cut(valueOf(fields, "content-range"), []byte("/"))
-	return position(length)
+	return step.BytePosition(length)
 }
 
 // valueOf returns the value of the first field with a name, which is given in lower case; nil: there is none.

@@ -129,7 +129,7 @@ func TestAnyPartOfALongBody(t *testing.T) {
 		from := rapid.Int64Range(0, b.length-1).Draw(rt, "from")
 		length := rapid.Int64Range(1, b.length-from).Draw(rt, "length")
 		var c step.Content
-		b.fill(&c, span{from, length})
+		b.fill(&c, step.Span{From: from, Length: length})
 		got := string(c.Body)
 		if n := int64(len(got)); n < c.Length {
 			rest, err := io.ReadAll(io.NewSectionReader(c.File, n, c.Length-n))

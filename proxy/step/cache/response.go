@@ -210,7 +210,7 @@ func (e *entry) content(q *query, now time.Time, forwarded string) *step.Content
 		e.fillRange(c, part)
 	} else {
 		c.Fields = append(c.Fields, e.fields...)
-		e.body.fill(c, span{0, e.body.length})
+		e.body.fill(c, step.Span{Length: e.body.length})
 	}
 	text := make([]byte, 0, 64)
 	text = appendSeconds(text, age)

@@ -19,6 +19,7 @@ type Store struct {
 	most       int64        // This is largest, or less while memory is short.
 	suspended  int          // This many calls of Suspend are in effect.
 	size       int64        // This counts the bytes of all entries, and of the bodies that are being read.
+	hot        hotUsage
 	pages      map[string]*page
 	named      map[resource]map[*page]struct{} // the pages by each of their names
 	recency    list.List                       // The list holds *entry values, the next to be evicted last.
