@@ -90,11 +90,12 @@ func (s *Step) open(name string) (*File, error) {
 	return &own, nil
 }
 
-// cachedStore is a Store that has only the cached files of a directory.
+// cachedStore is a Store that has only those files of a directory that need no disk: small ones that are cached, and
+// large ones that are open.
 type cachedStore struct {
 	root   Directory
 	now    time.Time
-	missed bool // a requested file was not in the cache
+	missed bool // the request needs the disk
 }
 
 // Open implements [Store].
@@ -103,7 +104,12 @@ func (r *cachedStore) Open(name string) (*File, error) {
 	if ok && k.file != nil {
 		return k.file, nil
 	}
-	r.missed = r.missed || !ok
+	if !ok {
+		if f := openFiles.getCached(cacheKey{r.root, name}, r.now); f != nil {
+			return f, nil
+		}
+		r.missed = true
+	}
 	return nil, fs.ErrNotExist
 }
 
@@ -117,6 +123,9 @@ func (s *Step) atOnce(q *fileRequest) (outcome, bool) {
 	own := *s
 	own.from = from
 	answer := own.answer(q)
+	if c := answer.ready.Content; from.missed && c != nil && c.Close != nil {
+		c.Close()
+	}
 	return answer, !from.missed
 }
 

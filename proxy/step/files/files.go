@@ -80,8 +80,15 @@ type File struct {
 	whole []http1.Field
 }
 
-// conditions lists the request fields on which the response depends.
-var conditions = [...]string{"if-match", "if-unmodified-since", "if-none-match", "if-modified-since", "if-range", "range"}
+// conditions lists the request fields on which the response depends, with their keys in an [http.Header].
+var conditions = [...]struct{ name, key string }{
+	{"if-match", "If-Match"},
+	{"if-unmodified-since", "If-Unmodified-Since"},
+	{"if-none-match", "If-None-Match"},
+	{"if-modified-since", "If-Modified-Since"},
+	{"if-range", "If-Range"},
+	{"range", "Range"},
+}
 
 // fileRequest is a request, kept until its file has been opened.
 type fileRequest struct {
@@ -131,11 +138,11 @@ func (s *Step) Request(r step.Request) step.Result {
 		q.accept = bytes.Clone(accept)
 	}
 	for _, field := range conditions {
-		if value, ok := r.Header(field); ok {
+		if value, ok := r.Header(field.name); ok {
 			if q.fields == nil {
 				q.fields = http.Header{}
 			}
-			q.fields.Set(field, string(value))
+			q.fields[field.key] = []string{string(value)}
 		}
 	}
 	if answer, known := s.atOnce(q); known {

@@ -441,8 +441,7 @@ func TestAChangedFileCountsSoon(t *testing.T) {
 			if got := ask(t, s, request{method: "GET", target: target}); !strings.HasSuffix(got, text) {
 				t.Errorf("%s: got %q, want %q", target, got, text)
 			}
-			q := &fileRequest{name: strings.TrimPrefix(target, "/"), fields: http.Header{}}
-			if _, got := s.atOnce(q); got != fromMemory {
+			if _, got := fileCache.get(cacheKey{s.from.(Directory), strings.TrimPrefix(target, "/")}, time.Now()); got != fromMemory {
 				t.Errorf("%s: kept is %v", target, got)
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/step/compress"
 )
 
-// This file runs outside the event loops, since disks may take long.
+// This file runs outside the event loops, since disks may take long, unless its store is a cachedStore.
 
 // opening bounds how many requests wait for a disk at a time, since each takes a thread.
 var opening = make(chan struct{}, 64)
@@ -23,6 +23,8 @@ var opening = make(chan struct{}, 64)
 const (
 	// inMemory is the size of the largest file or range that is read whole when it is opened.
 	inMemory = 64 << 10
+	// inMemoryOnLoop is the same for a range of a file that is open already.
+	inMemoryOnLoop = 32 << 10
 	// firstPiece is how much is read of a longer one, so that an unreadable file gets an error status. The rest can be sent
 	// without a copy.
 	firstPiece = 1 << 10

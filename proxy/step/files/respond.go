@@ -10,7 +10,9 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 
+	"github.com/pharos-lb/pharos/proxy/pagecache"
 	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/step/compress"
 	"github.com/pharos-lb/pharos/proxy/wire/http1"
@@ -25,9 +27,6 @@ type recorder struct {
 func (r *recorder) Header() http.Header         { return r.header }
 func (r *recorder) WriteHeader(status int)      { r.status = status }
 func (r *recorder) Write(b []byte) (int, error) { return len(b), nil }
-
-// wholeFile stands for the head of a response to an unconditional request, whose fields are known already.
-var wholeFile = recorder{status: http.StatusOK}
 
 // headOf returns the head of the response with a file. Package net/http evaluates the request's
 // conditions and its range (RFC 9110 sections 13 and 14).
@@ -77,15 +76,43 @@ func (s *Step) isChanged(name string) bool {
 	return slices.ContainsFunc(s.changed, func(pattern string) bool { return step.Like(kind, pattern) })
 }
 
+// head returns the status and the fields of the response with a file, and the part of the file that is its body.
+func (s *Step) head(q *fileRequest, f *File, name string, coding compress.Coding) (int, []http1.Field, step.Span) {
+	all := step.Span{Length: f.Size}
+	if f.whole != nil && coding == 0 && s.DefaultType == "" { // All routes of a directory share f.whole.
+		if len(q.fields) == 0 {
+			return http.StatusOK, f.whole, all
+		}
+		// Media players ask for many ranges, and net/http takes long for each. It still decides about unusual ones.
+		if value := q.fields["Range"]; len(q.fields) == 1 && value != nil && strings.HasPrefix(value[0], "bytes=") {
+			if part, _ := step.ParseRange([]byte(value[0]), f.Size); part.Length > 0 {
+				return http.StatusPartialContent, slices.Concat(f.whole[:1], []http1.Field{part.ContentRange(f.Size)}, f.whole[1:]), part
+			}
+		}
+	}
+	to := headOf(f, typeOf(name, s.DefaultType), coding, q.fields)
+	switch to.status {
+	case http.StatusOK:
+		return to.status, to.fields(), all
+	case http.StatusPartialContent:
+		var from, last int64
+		if _, err := fmt.Sscanf(to.header.Get("Content-Range"), "bytes %d-%d/", &from, &last); err != nil {
+			return http.StatusInternalServerError, nil, step.Span{}
+		}
+		return to.status, to.fields(), step.Span{From: from, Length: last - from + 1}
+	}
+	return to.status, to.fields(), step.Span{}
+}
+
 // respond makes the response of a file.
 func (s *Step) respond(q *fileRequest, f *File, name string, coding compress.Coding) step.Result {
 	if ranges := q.fields.Get("Range"); q.head || strings.Contains(ranges, ",") || ranges != "" && s.isChanged(name) {
 		q.fields.Del("Range") // Range applies only to GET (section 14.2), and a request for several ranges may be ignored
 	}
-	to, fields := &wholeFile, f.whole
-	if fields == nil || coding != 0 || len(q.fields) > 0 || s.DefaultType != "" { // All routes of a directory share f.whole.
-		to = headOf(f, typeOf(name, s.DefaultType), coding, q.fields)
-		fields = to.fields()
+	status, fields, part := s.head(q, f, name, coding)
+	if status == http.StatusInternalServerError {
+		f.close()
+		return step.Result{Refusal: step.Refusal{Status: status, Reason: unreadable}}
 	}
 	var vary []http1.Field
 	if len(s.precompressed) > 0 {
@@ -98,21 +125,10 @@ func (s *Step) respond(q *fileRequest, f *File, name string, coding compress.Cod
 	if len(vary)+len(headers) > 0 {
 		fields = slices.Concat(fields, vary, headers)
 	}
-	c := &step.Content{Status: to.status, Fields: fields, Length: f.Size, Close: f.Close}
-	var from, last int64
-	switch to.status {
-	case http.StatusOK:
-	case http.StatusPartialContent:
-		if _, err := fmt.Sscanf(to.header.Get("Content-Range"), "bytes %d-%d/", &from, &last); err != nil {
-			f.close()
-			return step.Result{Refusal: step.Refusal{Status: http.StatusInternalServerError, Reason: unreadable}}
-		}
-		c.Length = last - from + 1
-	case http.StatusNotModified:
-		c.Length = 0
-	default:
-		c.Length, c.Fields = 0, ofError(fields)
+	if status >= http.StatusBadRequest {
+		fields = ofError(fields)
 	}
+	c, from := &step.Content{Status: status, Fields: fields, Length: part.Length, Close: f.Close}, part.From
 	if q.head || c.Length == 0 {
 		f.close()
 		c.Close = nil
@@ -122,21 +138,42 @@ func (s *Step) respond(q *fileRequest, f *File, name string, coding compress.Cod
 		c.Body = f.Text[from : from+c.Length]
 		return step.Result{Content: c}
 	}
-	c.File = io.NewSectionReader(f.Data, from, c.Length)
-	size := c.Length
-	if size > inMemory {
-		size = firstPiece
-	}
-	c.Body = make([]byte, size)
-	if _, err := c.File.ReadAt(c.Body, 0); err != nil && !errors.Is(err, io.EOF) {
-		f.close()
+	if err := s.readStart(c, f, from); err != nil {
 		return step.Result{Refusal: refusal(err)}
 	}
-	if len(c.Body) == int(c.Length) {
-		f.close()
-		c.File, c.Close = nil, nil
-	}
 	return step.Result{Content: c}
+}
+
+// ranges has the buffers for short ranges that the loops read.
+var ranges = sync.Pool{New: func() any { return new([inMemoryOnLoop]byte) }}
+
+// readStart gives c the start of its body, or all of a short one. The body is at an offset of f, which c takes over.
+func (s *Step) readStart(c *step.Content, f *File, at int64) (err error) {
+	from, onLoop := s.from.(*cachedStore)
+	switch {
+	case onLoop && c.Length <= inMemoryOnLoop:
+		buffer := ranges.Get().(*[inMemoryOnLoop]byte)
+		c.Body, c.Close = buffer[:c.Length], func() { ranges.Put(buffer) }
+	case !onLoop && c.Length <= inMemory:
+		c.Body, c.Close = make([]byte, c.Length), nil
+	default:
+		c.Body, c.File = make([]byte, firstPiece), io.NewSectionReader(f.Data, at, c.Length)
+	}
+	if onLoop {
+		from.missed = from.missed || f.Data.(*pagecache.File).ReadCached(c.Body, at) < len(c.Body)
+	} else {
+		var n int
+		if n, err = f.Data.ReadAt(c.Body, at); n < len(c.Body) && errors.Is(err, io.EOF) { // The file has shrunk, so the response breaks off.
+			c.Body, c.File, c.Close = c.Body[:n], io.NewSectionReader(f.Data, at, c.Length), f.Close
+		}
+		if errors.Is(err, io.EOF) {
+			err = nil
+		}
+	}
+	if c.File == nil || err != nil {
+		f.close()
+	}
+	return err
 }
 
 // types has the media types of the files that are common on web sites. They do not depend on what

@@ -71,8 +71,9 @@ type fileVersion struct {
 	changed       syscall.Timespec
 }
 
-func versionOf(info fs.FileInfo) fileVersion {
-	stat := info.Sys().(*syscall.Stat_t)
+func versionOf(info fs.FileInfo) fileVersion { return versionOfStat(info.Sys().(*syscall.Stat_t)) }
+
+func versionOfStat(stat *syscall.Stat_t) fileVersion {
 	return fileVersion{stat.Dev, stat.Ino, stat.Size, stat.Ctim}
 }
 
