@@ -161,6 +161,9 @@ func (b *box) measure(ctx context.Context, c benchCase) (Outcome, error) {
 	if c.pools > 0 {
 		rounds = min(rounds, sizedRounds)
 	}
+	if c.idle > 0 {
+		rounds = min(rounds, idleRounds)
+	}
 	if c.hybrid() && b.o.Peers == "" {
 		c.only = []string{"pharos"} // The OpenSSL of Debian 12 is too old.
 	}

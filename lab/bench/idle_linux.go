@@ -9,9 +9,15 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
+
+// idleRounds limits the rounds of the cases that measure memory. Each takes long, and memory varies less than CPU time.
+const idleRounds = 3
 
 // idleCases returns the cases that measure the memory of connections. A tunnel also needs a connection to a server, so these
 // cases have fewer.
@@ -29,8 +35,8 @@ func idleCases() []benchCase {
 	body := strings.Repeat("x", 128)
 	all := []benchCase{
 		{name: "http-idle", idle: 20_000, client: idleClient{port: httpPort, request: get, answered: body}},
-		{name: "https-idle", idle: 10_000, client: idleClient{port: httpsPort, protocol: "http/1.1", request: get, answered: body}},
-		{name: "http2-idle", idle: 10_000, client: idleClient{port: httpsPort, protocol: "h2", request: get2, answered: body, then: settled}},
+		{name: "https-idle", idle: 10_000, client: idleClient{port: httpsPort, protocol: "http/1.1", request: get, answered: body}, configure: patient},
+		{name: "http2-idle", idle: 10_000, client: idleClient{port: httpsPort, protocol: "h2", request: get2, answered: body, then: settled}, configure: patient},
 		{name: "tcp-idle", idle: 3500, client: idleClient{port: tcpPort, request: get, answered: body}},
 		{name: "websocket-idle", idle: 3500, client: idleClient{port: httpPort, request: upgrade, answered: "HTTP/1.1 101"}, prepare: serveEchoes, configure: streaming},
 		{name: "http-stalled", idle: 500, client: idleClient{port: httpPort, request: "GET /1m" + host + "\r\n", answered: body, stalls: true}},
@@ -41,54 +47,66 @@ func idleCases() []benchCase {
 	return all
 }
 
+// patient raises the idle timeouts. On a busy machine, the TLS handshakes of a case take longer than the usual minute.
+func patient(*box) (s settings) {
+	s.pharos.listener = "    timeouts: {idle: 1h}\n"
+	s.haproxy.frontend = "  timeout client 1h\n"
+	s.nginx.server = "    keepalive_timeout 1h;\n"
+	return s
+}
+
 // hold opens the idle connections of a case. It measures how
 // much memory of the proxy they take.
-func (b *box) hold(ctx context.Context, c benchCase, name string, p *Process) (Sample, error) {
-	n := min(c.idle, b.idle(name))
-	var open []net.Conn
+func (b *box) hold(ctx context.Context, c benchCase, p *Process) (Sample, error) {
+	n := b.idle(c)
+	open := make([]*net.TCPConn, n)
 	defer func() {
 		for _, c := range open {
-			_ = c.Close()
+			if c != nil {
+				_ = c.Close()
+			}
 		}
 	}()
-	add := func(n int) error {
-		for range n {
-			conn, err := c.client.open(ctx, b)
-			if err != nil {
-				return fmt.Errorf("connection %d: %w", len(open)+1, err)
-			}
-			open = append(open, conn)
-		}
-		return nil
-	}
 	// The first connections also cause memory to be used that does not depend on their
 	// number. So they are not included.
-	if err := add(n / 20); err != nil {
+	first := n / 20
+	if err := c.client.fill(ctx, b, open[:first]); err != nil {
 		return Sample{}, err
 	}
 	before, err := p.memory()
 	if err != nil {
 		return Sample{}, err
 	}
-	first := len(open)
-	if err := add(n - first); err != nil {
+	if err := c.client.fill(ctx, b, open[first:]); err != nil {
 		return Sample{}, err
 	}
 	after, err := p.memory()
 	if err != nil {
 		return Sample{}, err
 	}
-	return Sample{Units: n, Memory: (after - before) / int64(n-first)}, nil
+	s := Sample{Units: n, Memory: (after - before) / int64(n-first)}
+	for _, c := range open {
+		if !established(c) { // It would count as a connection that takes no memory.
+			s.Failed, s.Why = s.Failed+1, "the proxy closed the connection before its memory was measured"
+		}
+	}
+	return s, nil
 }
 
-// idle returns how many connections a proxy can hold with the available file descriptors.
-// HAProxy reserves two for each connection.
-func (b *box) idle(proxy string) int {
-	if proxy == "haproxy" {
-		return (b.files - 1000) / 2
+// established reports whether neither side has closed a connection, even if it has unread data.
+func established(c *net.TCPConn) (is bool) {
+	if raw, err := c.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) {
+			info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+			is = err == nil && info.State == unix.BPF_TCP_ESTABLISHED
+		})
 	}
-	return b.files - 1000
+	return is
 }
+
+// idle returns how many idle connections of a case every proxy can hold with the available file descriptors. Pharos and
+// HAProxy reserve two for each. Pharos keeps a further reserve, and closes idle connections as it gets near that.
+func (b *box) idle(c benchCase) int { return min(c.idle, b.files*2/5) }
 
 // idleClient opens a connection, makes one request, and then stays silent.
 type idleClient struct {
@@ -100,7 +118,29 @@ type idleClient struct {
 	stalls   bool   // The response is large, and the client reads only its beginning.
 }
 
-func (ic idleClient) open(ctx context.Context, b *box) (net.Conn, error) {
+// openers is how many connections are opened at a time, so that the client and the proxy do not wait for each other.
+const openers = 8
+
+// fill opens a connection for each element of conns. After an error, some elements stay nil.
+func (ic idleClient) fill(ctx context.Context, b *box, conns []*net.TCPConn) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	var group sync.WaitGroup
+	for opener := range openers {
+		group.Go(func() {
+			for i := opener; i < len(conns) && ctx.Err() == nil; i += openers {
+				var err error
+				if conns[i], err = ic.open(ctx, b); err != nil {
+					fail(fmt.Errorf("connection %d of %d: %w", i+1, len(conns), err))
+				}
+			}
+		})
+	}
+	group.Wait()
+	return context.Cause(ctx)
+}
+
+func (ic idleClient) open(ctx context.Context, b *box) (*net.TCPConn, error) {
 	var dialer net.Dialer
 	if ic.stalls {
 		dialer.Control = smallSegments
@@ -129,7 +169,7 @@ func (ic idleClient) open(ctx context.Context, b *box) (net.Conn, error) {
 		_ = raw.Close()
 		return nil, fmt.Errorf("after %.40q: %w", answer[:read], err)
 	}
-	return raw, nil
+	return raw.(*net.TCPConn), nil
 }
 
 // smallSegments gives a socket the segment size of Ethernet. With that of loopback, the kernel would buffer a whole response.

@@ -113,7 +113,7 @@ func startHAProxy(_ context.Context, b *box, c benchCase, cores string) (*Proces
   timeout connect 2s
   timeout client 60s
   timeout server 60s
-`, c.cores, max(7000, min(c.idle, b.idle("haproxy"))+100), own.global)
+`, c.cores, max(7000, b.idle(c)+100), own.global)
 	if c.splice {
 		s.WriteString("  option splice-auto\n")
 	}

@@ -22,7 +22,7 @@ func (b *box) turn(ctx context.Context, c benchCase, p proxy) (Sample, error) {
 	defer running.End()
 	_, ours := c.placement()
 	if c.idle > 0 {
-		return b.hold(ctx, c, p.name, running)
+		return b.hold(ctx, c, running)
 	}
 	if _, err := c.load.run(ctx, b, ours, warmUp); err != nil {
 		return Sample{}, fmt.Errorf("warm up: %w", err)
