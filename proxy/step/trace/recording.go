@@ -105,10 +105,11 @@ func (q *recording) Tried(t *step.Try, head []byte) {
 	}
 	before := q.next
 	q.next = tracecontext.NewSpan()
-	field := hex.AppendEncode(append([]byte("\r\n"), "traceparent: 00-"...), q.Trace[:])
+	var text [64]byte
+	field := hex.AppendEncode(append(text[:0], "\r\ntraceparent: 00-"...), q.Trace[:])
 	if at := bytes.Index(head, field); at >= 0 {
 		id := head[at+len(field)+1:]
-		if len(id) >= 16 && bytes.Equal(id[:16], hex.AppendEncode(nil, before[:])) {
+		if len(id) >= 16 && bytes.Equal(id[:16], hex.AppendEncode(text[:0], before[:])) {
 			hex.Encode(id, q.next[:])
 		}
 	}

@@ -129,7 +129,8 @@ func (s *Step) record(r step.Request, parent tracecontext.Parent, continues, sta
 	case stated:
 		edits.Remove = append(edits.Remove, string(nameState))
 	}
-	log.Put(loggedID, parent.Append(nil)[3:35])
+	var text [tracecontext.Length]byte
+	log.Put(loggedID, parent.Append(text[:0])[3:35])
 	out := step.Result{RequestEdits: &edits.Edits, Log: log, Ender: q, Witness: q}
 	if kind, _ := r.Header("content-type"); bytes.HasPrefix(kind, []byte("application/grpc")) {
 		q.Calls = true
