@@ -22,6 +22,7 @@ type offload struct {
 	busy    bool // a goroutine works, or its output waits for the throttle
 	posted  bool // begin will be called
 	working int  // number of bytes that it works on
+	pieces  int  // number of jobs that were queued
 	next    *job // This job has the bytes that have arrived meanwhile. It may be nil.
 	sent    *job // With a throttle, this is the previous job, whose input may still wait for the throttle.
 	ended   bool // the body is complete, and only the trailer follows
@@ -93,7 +94,8 @@ func (a *offload) work() {
 	j.last = a.ended
 	a.busy, a.working, a.next, a.sent = true, len(j.in), a.sent, nil
 	if a.slow {
-		a.x.w.jobs.add(j)
+		a.x.w.jobs.add(j, a.pieces%piecesInTurn != 0)
+		a.pieces++
 	} else {
 		j.run() // It posts its result, since that can end the exchange, which the caller still uses.
 	}
@@ -251,25 +253,29 @@ func (j *job) transform() {
 	}
 }
 
-// jobQueue runs the jobs of all loops in their order. It starts few goroutines, so that the loops do not wait for a
+// piecesInTurn is how many pieces of a response follow each other before it queues behind the other responses again. If
+// they alternated for each piece, the state of their encoders would leave the CPU's caches in between.
+const piecesInTurn = 8
+
+// jobQueue runs the jobs of all loops. It starts few goroutines, so that the loops do not wait for a
 // CPU. A goroutine continues while jobs wait, since a new one would have to grow its stack again.
 type jobQueue struct {
-	mu          sync.Mutex
-	first, last *job
-	running     int // This many goroutines take jobs.
+	mu               sync.Mutex
+	inTurn, awaiting jobList // the jobs of responses whose turn has started, and the others
+	running          int     // This many goroutines take jobs.
 }
 
-func (q *jobQueue) add(j *job) {
+func (q *jobQueue) add(j *job, inTurn bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch {
 	case q.running < cores.BesideLoops():
 		q.running++
 		go q.work(j)
-	case q.first == nil:
-		q.first, q.last = j, j
+	case inTurn:
+		q.inTurn.push(j)
 	default:
-		q.last.next, q.last = j, j
+		q.awaiting.push(j)
 	}
 }
 
@@ -283,12 +289,32 @@ func (q *jobQueue) work(j *job) {
 func (q *jobQueue) take() *job {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	j := q.first
-	if j == nil {
-		q.last = nil
-		q.running--
-		return nil
+	switch {
+	case q.inTurn.first != nil:
+		return q.inTurn.pop()
+	case q.awaiting.first != nil:
+		return q.awaiting.pop()
 	}
-	q.first, j.next = j.next, nil
+	q.running--
+	return nil
+}
+
+// jobList has jobs in the order of their arrival.
+type jobList struct{ first, last *job }
+
+func (l *jobList) push(j *job) {
+	if l.first == nil {
+		l.first = j
+	} else {
+		l.last.next = j
+	}
+	l.last = j
+}
+
+func (l *jobList) pop() *job {
+	j := l.first
+	if l.first, j.next = j.next, nil; l.first == nil {
+		l.last = nil
+	}
 	return j
 }

@@ -307,3 +307,23 @@ func BenchmarkLongBodyInAJob(b *testing.B) {
 		a.p.response.Reset()
 	}
 }
+
+func TestResponsesTakeTurnsOfSeveralPieces(t *testing.T) {
+	w := newRig().w
+	w.jobs.running = cores.BesideLoops() // All jobs have to wait.
+	a, b := &offload{x: &exchange{w: w}, slow: true}, &offload{x: &exchange{w: w}, slow: true}
+	arrive := func(o *offload) {
+		o.busy, o.nextJob().in = false, []byte("piece")
+		o.work()
+	}
+	arrive(a)
+	arrive(b)
+	for _, want := range []*offload{a, b, a} {
+		for piece := range piecesInTurn {
+			if w.jobs.take().of != want {
+				t.Fatalf("piece %d of a turn belongs to the other response", piece)
+			}
+			arrive(want)
+		}
+	}
+}
