@@ -18,6 +18,7 @@ type Inbox struct {
 	mu     sync.Mutex
 	posted []func()
 	ended  bool
+	waking sync.WaitGroup // calls of Wake, whose descriptor may be closed after End
 
 	spare []func() // Run keeps its emptied list here, so that Post need not allocate.
 }
@@ -25,15 +26,21 @@ type Inbox struct {
 // Post makes the loop call f soon. It returns false if the loop has ended.
 func (b *Inbox) Post(f func()) bool {
 	b.mu.Lock()
-	defer b.mu.Unlock()
 	if b.ended {
+		b.mu.Unlock()
 		return false
 	}
 	b.posted = append(b.posted, f)
 	b.waiting.Store(true)
-	if b.asleep.Swap(false) {
-		b.Wake() // under the lock, since the descriptor that Wake uses may be closed after End
+	if !b.asleep.Swap(false) {
+		b.mu.Unlock()
+		return true
 	}
+	// The kernel may run the loop at once, in place of this thread. It must not find the lock held.
+	b.waking.Add(1)
+	b.mu.Unlock()
+	b.Wake()
+	b.waking.Done()
 	return true
 }
 
@@ -72,5 +79,6 @@ func (b *Inbox) End() {
 	b.mu.Lock()
 	b.ended = true
 	b.mu.Unlock()
+	b.waking.Wait()
 	b.Run()
 }

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 )
 
 // In any order of posts and sleeps, a loop that waits is woken and runs each
@@ -142,4 +144,26 @@ func TestPendingDataNeedsFewAllocations(t *testing.T) {
 			t.Errorf("%+v: %v allocations give %d bytes", c, n, len(pending))
 		}
 	}
+}
+
+// The kernel often runs the woken loop in place of the thread that wakes it. The loop then found the inbox locked, and slept again.
+func TestAWokenLoopDoesNotWaitForItsWakerUntilItEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		resume := make(chan struct{})
+		b := Inbox{Wake: func() { <-resume }}
+		b.Sleep()
+		go b.Post(func() {})
+		synctest.Wait()
+		if !b.mu.TryLock() {
+			close(resume)
+			t.Fatal("the inbox is locked during Wake")
+		}
+		b.mu.Unlock()
+		var ended atomic.Bool
+		go func() { b.End(); ended.Store(true) }()
+		if synctest.Wait(); ended.Load() {
+			t.Error("End has returned during Wake, whose descriptor may be closed now")
+		}
+		close(resume)
+	})
 }
