@@ -76,16 +76,22 @@ func Row(w io.Writer, cells ...any) {
 		if i > 0 {
 			line = append(line, '\t')
 		}
-		text, is := cell.(string)
-		if !is {
-			text = fmt.Sprint(cell)
+		switch cell := cell.(type) {
+		case Wide:
+			line = append(line, cell.String()...)
+		case int, int32, int64, uint32, uint64:
+			line = fmt.Append(line, cell)
+		case string:
+			line = appendCell(line, cell)
+		default:
+			line = appendCell(line, fmt.Sprint(cell))
 		}
-		if _, heading := cell.(Wide); !heading {
-			text = top.Printable(strings.ReplaceAll(text, "\n", " "), "")
-		}
-		line = append(line, cmp.Or(text, "-")...)
 	}
 	_, _ = w.Write(append(line, '\n'))
+}
+
+func appendCell(line []byte, text string) []byte {
+	return append(line, cmp.Or(top.Printable(strings.ReplaceAll(text, "\n", " "), ""), "-")...)
 }
 
 // YesNo formats a boolean for tables.

@@ -2,7 +2,7 @@ package cli
 
 import (
 	"bufio"
-	"fmt"
+	"bytes"
 	"io"
 	"slices"
 	"strings"
@@ -29,9 +29,10 @@ const tableWidth = 100
 // headings are marked, and breaks cells between words if a line would be too long.
 func layOut(out io.Writer, text string, all bool) error {
 	var aligned strings.Builder
-	aligned.Grow(len(text))
+	aligned.Grow(2 * len(text)) // Padding makes the text longer.
 	w := tabwriter.NewWriter(&aligned, 0, 8, 2, ' ', 0)
 	var table [][]string
+	var row []byte
 	end := func() {
 		if table == nil {
 			return
@@ -40,7 +41,18 @@ func layOut(out io.Writer, text string, all bool) error {
 			table = narrow(table)
 		}
 		for _, cells := range table {
-			fmt.Fprintln(w, strings.ReplaceAll(strings.Join(cells, "\t"), wideMark, ""))
+			row = row[:0]
+			for i, cell := range cells {
+				if i > 0 {
+					row = append(row, '\t')
+				}
+				row = append(row, cell...)
+			}
+			if bytes.Contains(row, []byte(wideMark)) {
+				row = bytes.ReplaceAll(row, []byte(wideMark), nil)
+			}
+			row = append(row, '\n')
+			_, _ = w.Write(row)
 		}
 		_ = w.Flush() // a strings.Builder takes everything
 		table = nil
