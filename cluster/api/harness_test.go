@@ -272,6 +272,12 @@ func (n *fakeNode) BriefStatus(context.Context) *pharosv1.NodeStatusResponse {
 	return &pharosv1.NodeStatusResponse{Name: n.name, AppliedVersion: n.status.GetAppliedVersion(), ApplyError: n.status.GetApplyError(), Leaving: n.status.GetLeaving(), Connections: n.status.GetConnections()}
 }
 
+func (n *fakeNode) Certificates() []*pharosv1.CertificateStatus {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.status.GetCertificates()
+}
+
 func (n *fakeNode) Trial(id string) *pharosv1.NodeTrialResponse {
 	state, _ := n.watch()
 	n.mu.Lock()

@@ -66,9 +66,18 @@ func (r *Reporter) Status(context.Context) *pharosv1.NodeStatusResponse {
 	older := r.Reconciler.RetiredWork()
 	out := r.statusWith(v, r.reported(older))
 	out.OldProcessConnections = int64(older.Connections)
-	out.Certificates = describeCertificates(v.Config, v.Desired.ACME, r.Proxy.Certificates(), r.Unserved)
+	out.Certificates = r.certificatesOf(v)
 	withKernelCandidates(out, v.Config)
 	return withNames(out, v.Config, discovery.SourcesOf(r.Names, v.Desired.Rows, r.Store.State().Follow))
+}
+
+// Certificates implements host.Node.
+func (r *Reporter) Certificates() []*pharosv1.CertificateStatus {
+	return r.certificatesOf(r.Reconciler.View())
+}
+
+func (r *Reporter) certificatesOf(v *reconcile.View) []*pharosv1.CertificateStatus {
+	return describeCertificates(v.Config, v.Desired.ACME, r.Proxy.Certificates(), r.Unserved)
 }
 
 // BriefStatus returns the part of Status that shows problems. It builds no status of a server, since dashboards ask for

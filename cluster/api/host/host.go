@@ -70,6 +70,8 @@ type Node interface {
 	// BriefStatus returns the status without pools, listeners, sessions and certificates. It is cheap even with
 	// thousands of servers.
 	BriefStatus(ctx context.Context) *pharosv1.NodeStatusResponse
+	// Certificates returns the certificates of Status, and builds none of the rest.
+	Certificates() []*pharosv1.CertificateStatus
 	// Trial returns what the node says of itself in the trial with this id.
 	Trial(id string) *pharosv1.NodeTrialResponse
 	// Routing returns the node's BGP sessions, and what the node announces on them. There may be

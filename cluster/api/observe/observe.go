@@ -101,6 +101,6 @@ func listenersOf(vip string, c config.Config, all []*pharosv1.ListenerStatus) []
 }
 
 // ListCertificates implements pharosv1.ControlServer.
-func (s *Service) ListCertificates(ctx context.Context, _ *pharosv1.ListCertificatesRequest) (*pharosv1.ListCertificatesResponse, error) {
-	return &pharosv1.ListCertificatesResponse{Certificates: s.Node.Status(ctx).GetCertificates()}, nil
+func (s *Service) ListCertificates(context.Context, *pharosv1.ListCertificatesRequest) (*pharosv1.ListCertificatesResponse, error) {
+	return &pharosv1.ListCertificatesResponse{Certificates: s.Node.Certificates()}, nil
 }
