@@ -2,6 +2,7 @@ package probe
 
 import (
 	"errors"
+	"net/netip"
 	"slices"
 	"time"
 )
@@ -10,9 +11,10 @@ import (
 // connection every 100 ms to each address costs more than anything else that an idle node does.
 // Instead, one goroutine checks at each beat what all targets depend on:
 //
-//   - The event loops answer. If one does not, all targets are probed at once, and the time
+//   - The event loops answer. If one does not, the targets are probed at once, and the time
 //     without an answer counts as their first failure. So a target whose loops hang falls as soon
-//     as if it had been probed all the time.
+//     as if it had been probed all the time. Some targets stand for an address that has thousands,
+//     since one failure withdraws it, and so many probes would stall the loops again.
 //   - No client waits. If one does, the target is probed at once. So a listener whose loops work,
 //     but which accepts nobody, falls as soon after its first client.
 //   - The kernel's program is on its interfaces. If not, its targets are probed at once.
@@ -28,6 +30,8 @@ const (
 	// not do more than that.
 	fullEvery = time.Second
 	fullMost  = 5
+	// silentMost is how many targets of one kind on one IP address are probed when an event loop is silent.
+	silentMost = 256
 	// The kernel's targets rest only if there are more than fewKernel, since their probes are cheap.
 	fewKernel = 8
 	// silentAfter is how long an event loop may take to answer until its targets are probed. It
@@ -106,7 +110,17 @@ func (v *SelfCheck) beat() {
 	}
 	now := time.Now()
 	if silent {
-		v.raise(alarm{asked: now.Add(-beatEvery)}, func(*round) bool { return true })
+		type group struct {
+			address netip.Addr
+			kind    Kind
+			kernel  bool
+		}
+		seen := map[group]int{}
+		v.raise(alarm{asked: now.Add(-beatEvery)}, func(r *round) bool {
+			g := group{r.target.Address.Addr(), r.target.Kind, r.target.Kernel}
+			seen[g]++
+			return seen[g] <= silentMost
+		})
 		return
 	}
 	if at := v.config.Waiting(); len(at) > 0 {

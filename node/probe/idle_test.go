@@ -190,3 +190,29 @@ func TestManyTargetsOfTheKernelRestUntilItsProgramIsMissing(t *testing.T) {
 		fallsWithin(t, v, targets[50].Key, 4*target.Interval)
 	})
 }
+
+func TestSilentLoopsAlarmOnlySomeTargetsOfEachAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l loops
+		v := watch(t, l.config(), l.ask)
+		targets := slices.Repeat([]Target{target}, 1000)
+		for i := range targets {
+			targets[i].Address = netip.AddrPortFrom(target.Address.Addr(), uint16(1000+i))
+		}
+		targets[500].Address = netip.MustParseAddrPort("198.51.100.2:80")
+		v.Follow(targets)
+		time.Sleep(beatEvery / 2)
+		l.ever.Store(0)
+		l.hang.Store(true)
+		fallsWithin(t, v, targets[500].Key, 3*target.Interval)
+		fallen := 0
+		for _, verdict := range v.State().Targets {
+			if verdict.Fallen {
+				fallen++
+			}
+		}
+		if n := l.ever.Load(); n != silentMost+1 || fallen != silentMost+1 {
+			t.Errorf("%d targets were probed and %d have fallen, want %d", n, fallen, silentMost+1)
+		}
+	})
+}
