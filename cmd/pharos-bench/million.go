@@ -39,7 +39,7 @@ how the closes are spread. It exits with an error if any connection fails or is 
 			if !inside {
 				return runInside(ctx)
 			}
-			o.Progress = func(step string) { _, _ = fmt.Fprintln(cmd.ErrOrStderr(), step) }
+			o.Progress = cli.Progress(cmd.ErrOrStderr())
 			report, err := million.Run(ctx, o)
 			if err != nil {
 				return err

@@ -34,6 +34,7 @@ mount -t devtmpfs dev /dev
 echo $((files + 1048576)) >/proc/sys/fs/nr_open
 echo $((files * 4 + 1048576)) >/proc/sys/fs/file-max
 echo $((files * 4 + 1048576)) >/proc/sys/fs/epoll/max_user_watches
+echo $((count / 10 + 1000)) >/proc/sys/net/core/netdev_max_backlog
 ulimit -n $files
 pharos-bench million --count $count ${*@Q}
 echo "exit status \$?"
@@ -42,7 +43,7 @@ INIT
 chmod +x "$root/init"
 (cd "$root" && find . | "$bin/uml/usr/bin/busybox" cpio -o -H newc 2>/dev/null) >"$work/initrd"
 # The kernel is a program that needs its own release's C library. It signals its process group when it ends. It takes turns
-# with the programs that it runs, which is fastest on one CPU.
+# with the programs that it runs, which is fastest on one CPU. With the clients and servers, it has three sockets for each connection.
 cpu=$(taskset --cpu-list --pid $$ | grep -o '[0-9]*$')
 setsid --wait taskset --cpu-list "$cpu" unshare --map-root-user --mount --pid --fork --kill-child sh -ec '
 	mkdir -p "$1/proc" "$1/dev" "$1/tmp"
@@ -51,6 +52,6 @@ setsid --wait taskset --cpu-list "$cpu" unshare --map-root-user --mount --pid --
 	mount -t proc proc "$1/proc"
 	mount --rbind /dev "$1/dev"
 	mount --bind "$2" "$1/tmp"
-	chroot "$1" /usr/bin/linux.uml "mem=$3M" seccomp=on initrd=/tmp/initrd uml_dir=/tmp con=null con0=null,fd:1 quiet rdinit=/init || true
-' sh "$bin/uml" "$work" "${MEMORY:-$((1500 + count / 55))}" </dev/null | tee "$work/log"
+	chroot "$1" /usr/bin/linux.uml "mem=$3M" "thash_entries=$4" seccomp=on initrd=/tmp/initrd uml_dir=/tmp con=null con0=null,fd:1 quiet rdinit=/init || true
+' sh "$bin/uml" "$work" "${MEMORY:-$((1500 + count / 55))}" "$((count * 3))" </dev/null | tee "$work/log"
 grep -q '^exit status 0' "$work/log"

@@ -3,10 +3,12 @@ package million
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -14,7 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const webServer, echoServer = "127.0.0.1:8080", "127.0.0.1:8007"
+// The servers are not at 127.0.0.1, since the node's probes of itself need that address's ports.
+const serverHost, webServer, echoServer = "192.0.2.2", serverHost + ":8080", serverHost + ":8007"
 
 const switching = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n" +
 	"Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n\r\n" // for the key in handshake
@@ -44,6 +47,9 @@ func (p *poller) close() { _ = unix.Close(p.fd) }
 
 // serve starts the two servers.
 func serve() (stop func(), err error) {
+	if out, err := exec.Command("ip", "address", "add", serverHost+"/32", "dev", "lo").CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("add their address: %w: %s", err, out)
+	}
 	echoes, err := newPoller()
 	if err != nil {
 		return nil, err

@@ -15,11 +15,12 @@ import (
 )
 
 var portTests = map[string]func(*testing.T, Engine){
-	"are used up by closed connections": testPortsUsedUp,
-	"have a reserve":                    testPortReserve,
-	"come from extra addresses":         testExtraSources,
-	"are scarce":                        testScarcePorts,
-	"include that of a dead server":     testOwnPort,
+	"are used up by closed connections":  testPortsUsedUp,
+	"have a reserve":                     testPortReserve,
+	"come from extra addresses":          testExtraSources,
+	"come from the addresses in a cycle": testCurrentSource,
+	"are scarce":                         testScarcePorts,
+	"include that of a dead server":      testOwnPort,
 }
 
 const fewPorts = "echo 40000 40127 >/proc/sys/net/ipv4/ip_local_port_range"
@@ -122,6 +123,35 @@ func testExtraSources(t *testing.T, e Engine) {
 	if len(from) != 3 || min(from["127.0.0.1"], from["127.0.0.2"], from["127.0.0.3"]) < 120 {
 		t.Errorf("the connections came from %v, want nearly 128 from each of three addresses", from)
 	}
+}
+
+// When the last address is full, the loop starts again with the first.
+func testCurrentSource(t *testing.T, e Engine) {
+	if !Isolated(t, fewPorts) {
+		return
+	}
+	_, server := listen(t)
+	ports.SetExtraSources([]netip.Addr{netip.MustParseAddr("127.0.0.2")})
+	l := e.start(t)
+	from := map[string][]*check{}
+	connect := func() (source string) {
+		c, err := l.connect(server)
+		if err != nil {
+			return ""
+		}
+		l.do(func() {
+			fd, _ := c.Conn.(socket.Dialled).Descriptor()
+			source = socket.Local(fd).Addr().String()
+		})
+		from[source] = append(from[source], c)
+		return source
+	}
+	for connect() != "" {
+	}
+	l.do(from["127.0.0.1"][0].Abort)
+	eventually(t, "the usual address is used again", func() bool { return connect() == "127.0.0.1" })
+	l.do(from["127.0.0.2"][0].Abort)
+	eventually(t, "the extra address is used again", func() bool { return connect() == "127.0.0.2" })
 }
 
 // An engine connects in another way while ports are scarce.

@@ -37,6 +37,7 @@ type SourcePorts struct {
 	untilRead      int // The range is read again after this number of uses.
 	scarce         bool
 	paused         map[route]time.Duration // It has the end of each pause, by the loop's clock.
+	current        map[netip.AddrPort]int  // It has the number of the extra address, from 1, that had a port for each server last.
 }
 
 // route has its own supply of source ports.
@@ -80,30 +81,45 @@ func (p *SourcePorts) RefuseItself(fd int, server netip.AddrPort) error {
 	return os.NewSyscallError("connect", unix.ECONNREFUSED)
 }
 
-// Connect begins to connect a socket while ports are scarce. If the usual source address has no port left, it tries the extra
-// ones in their order. It fails at once while all are paused for this server.
+// Connect begins to connect a socket while ports are scarce. It keeps to one source address for each server until that has no port
+// left, since each search of a full address takes long. Then it tries the next. It fails at once while all are paused for this server.
 func (p *SourcePorts) Connect(fd int, server netip.AddrPort, now time.Duration) error {
-	err := p.connect(fd, route{server: server}, now)
-	for _, source := range ports.ExtraSources() {
-		if !errors.Is(err, ports.ErrUsedUp) {
-			break
+	extra, first := ports.ExtraSources(), p.current[server]
+	for step := range len(extra) + 1 {
+		r, number := route{server: server}, (first+step)%(len(extra)+1)
+		if number > 0 {
+			if r.source = extra[number-1]; r.source.Unmap().Is4() != server.Addr().Unmap().Is4() {
+				continue
+			}
 		}
-		if source.Unmap().Is4() == server.Addr().Unmap().Is4() {
-			err = p.connect(fd, route{source, server}, now)
+		if err := p.connect(fd, r, step > 0, now); !errors.Is(err, ports.ErrUsedUp) {
+			if step > 0 && err == nil {
+				if p.current == nil {
+					p.current = map[netip.AddrPort]int{}
+				}
+				p.current[server] = number
+			}
+			return err
 		}
 	}
-	return err
+	return ports.ErrUsedUp
 }
 
 // connect leaves the socket unconnected and without a port if it returns ErrUsedUp, so it can be used for another route.
-func (p *SourcePorts) connect(fd int, r route, now time.Duration) error {
+// again says that it was, so that it may still have that route's address.
+func (p *SourcePorts) connect(fd int, r route, again bool, now time.Duration) error {
 	if now < p.paused[r] {
 		return ports.ErrUsedUp
 	}
-	if r.source.IsValid() {
+	if source := r.source; source.IsValid() || again {
+		if !source.IsValid() {
+			if source = netip.IPv6Unspecified(); r.server.Addr().Unmap().Is4() {
+				source = netip.IPv4Unspecified()
+			}
+		}
 		// Without this option, bind would pick a port that no connection to any other server could share (ip(7)).
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1)
-		if unix.Bind(fd, Sockaddr(netip.AddrPortFrom(r.source, 0))) != nil {
+		if unix.Bind(fd, Sockaddr(netip.AddrPortFrom(source, 0))) != nil {
 			return p.note(ports.ErrUsedUp, r, now) // The machine lacks the address, which is not the server's failure.
 		}
 	}
