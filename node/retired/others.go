@@ -76,11 +76,14 @@ func (o *Others) Finish(ctx context.Context, vip func(netip.Addr) bool) (cut int
 	}
 	cut = o.ask(question{Cut: true}, vip).InFlight
 	// Clients learn of the close only while the node has the VIPs.
-	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), askLimit/4)
+	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), askLimit/4+time.Duration(cut)*closeTakes)
 	defer cancel()
 	o.await(closing, vip)
 	return cut
 }
+
+// closeTakes is a generous estimate of the time to close one connection.
+const closeTakes = 500 * time.Microsecond
 
 // await reports whether the processes have ended before ctx.
 func (o *Others) await(ctx context.Context, vip func(netip.Addr) bool) bool {

@@ -140,8 +140,27 @@ func (s *Server) Taper(ctx context.Context, deadline time.Time, quiet time.Durat
 	})
 }
 
-// AwaitDelivery waits until the connections that have ended have delivered their last data, or ctx ends.
+// closesWithin limits the wait for the kernel to close the connections.
+const closesWithin = 5 * time.Second
+
+// AwaitDelivery waits until the connections that have ended have delivered their last data, or ctx ends. It then still waits
+// until their peers were told of the end, which is not possible once the node has given up its VIPs.
 func (s *Server) AwaitDelivery(ctx context.Context) {
+	s.awaitData(ctx)
+	overdue := time.After(closesWithin)
+	for _, l := range s.loops {
+		closed := make(chan struct{})
+		if l.Post(func() { l.AfterCloses(func() { close(closed) }) }) {
+			select {
+			case <-closed:
+			case <-overdue:
+				return
+			}
+		}
+	}
+}
+
+func (s *Server) awaitData(ctx context.Context) {
 	look := time.NewTicker(10 * time.Millisecond)
 	defer look.Stop()
 	for _, l := range s.loops {

@@ -24,6 +24,9 @@ type Driver interface {
 	// Undelivered is the number of connections that were closed or reset, and could lose data
 	// if the loop ended now. It may be called on any goroutine.
 	Undelivered() int
+	// AfterCloses calls done on the loop once the kernel has closed the connections that have ended so far, and so has
+	// told their peers. That may take as long as the loop is busy. Call it only on the loop.
+	AfterCloses(done func())
 	// Worked reports whether the loop has received data since the last call. A watchdog on another goroutine
 	// thus tells a busy loop from one that hangs.
 	Worked() bool

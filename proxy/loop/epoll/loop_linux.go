@@ -263,6 +263,9 @@ func (l *Loop) Disarm(t *loop.Timer) { l.wheel.Disarm(t) }
 // Load implements [loop.Driver].
 func (l *Loop) Load() int { return int(l.load.Load()) }
 
+// AfterCloses implements [loop.Driver]. This engine closes at once.
+func (l *Loop) AfterCloses(done func()) { done() }
+
 // Undelivered implements [loop.Driver].
 func (l *Loop) Undelivered() int { return l.lingering.Fragile() }
 

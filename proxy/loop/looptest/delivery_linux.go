@@ -1,8 +1,12 @@
 package looptest
 
 import (
+	"fmt"
 	"io"
 	"net"
+	"os"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/pharos-lb/pharos/proxy/loop/socket"
@@ -14,6 +18,7 @@ var deliveryTests = map[string]func(*testing.T, Engine){
 	"close, while the peer still sends":      endsBehindData((*check).Close, false),
 	"reset, while the peer still sends":      endsBehindData((*check).Reset, true),
 	"a reset for a peer that reads nothing":  testResetBounded,
+	"many resets are sent when it says so":   testAfterCloses,
 	"an answer and a reset during a connect": testAnswerDuringConnect,
 }
 
@@ -113,5 +118,34 @@ func testAnswerDuringConnect(t *testing.T, e Engine) {
 	}
 	if err := wait(t, "the reset", c.closed); !isReset(err) || got != why {
 		t.Errorf("read %q, %v; want %q and a reset", got, err, why)
+	}
+}
+
+// A draining node removes its VIPs next, so a reset that the kernel has not sent by then is lost.
+func testAfterCloses(t *testing.T, e Engine) {
+	l := e.start(t)
+	var conns []*check
+	var peers []*net.TCPConn
+	for range 300 {
+		c := newCheck(t)
+		conns, peers = append(conns, c), append(peers, l.adopted(c))
+	}
+	l.settle()
+	open := make(chan int)
+	l.do(func() {
+		var sockets []string
+		for _, c := range conns {
+			fd, _ := c.Conn.(socket.Dialled).Descriptor()
+			sockets = append(sockets, fmt.Sprintf(":%04X 0100007F:%04X 01 ", socket.Local(fd).Port(), socket.Peer(fd).Port()))
+			c.Abort()
+		}
+		l.AfterCloses(func() {
+			table, _ := os.ReadFile("/proc/net/tcp")
+			left := slices.DeleteFunc(sockets, func(s string) bool { return !strings.Contains(string(table), s) })
+			go func() { open <- len(left) }()
+		})
+	})
+	if n := <-open; n != 0 {
+		t.Errorf("%d of %d sockets are still established", n, len(peers))
 	}
 }

@@ -75,8 +75,10 @@ type Loop struct {
 
 	backlog []sqe // operations that did not fit into the submission queue
 	instant bool  // the next wait must not block, since an operation completes at once or an ACK is due
-	ops     int   // number of operations that have not completed
-	ending  bool  // no new operations may begin
+
+	completed bool // An operation has completed since AfterCloses last looked.
+	ops       int  // number of operations that have not completed
+	ending    bool // no new operations may begin
 
 	load atomic.Int64 // connections of the loop
 
@@ -273,6 +275,7 @@ func (l *Loop) dispatch(c cqe) {
 		l.ops--
 	}
 	k, index := kind(c.userData>>56), int(uint32(c.userData))
+	l.completed = l.completed || k != kindWake
 	switch k {
 	case kindNone:
 		return
@@ -426,6 +429,23 @@ func (l *Loop) Disarm(t *loop.Timer) { l.wheel.Disarm(t) }
 
 // Load implements [loop.Driver].
 func (l *Loop) Load() int { return int(l.load.Load()) }
+
+// AfterCloses implements [loop.Driver]. A socket stays open until its cancelled operations have completed, and each
+// io_uring_enter(2) completes only some. So this waits for a call that completes none.
+func (l *Loop) AfterCloses(done func()) {
+	l.completed = true
+	var look func()
+	look = func() {
+		if l.completed || len(l.backlog) > 0 || l.ring.queued() > 0 {
+			l.completed, l.instant = false, true
+			if l.Post(look) {
+				return
+			}
+		}
+		done()
+	}
+	look()
+}
 
 // Undelivered implements [loop.Driver].
 func (l *Loop) Undelivered() int { return l.lingering.Fragile() }
