@@ -135,7 +135,7 @@ func (l Listener) checkCertificateAuth(c *Checker, path string) {
 }
 
 // JWTAuth requires a signed JSON Web Token (JWT) in Authorization: Bearer (RFC 7519, RFC 6750). The token must have an
-// expiry (exp). Set one of `keys`, `public_keys` and `secrets`.
+// expiry (exp), and clocks may differ by 60 s. Set one of `keys`, `public_keys` and `secrets`.
 type JWTAuth struct {
 	// Keys is the URL of the issuer's JWKS (RFC 7517). The keys are refreshed every 10 minutes while tokens arrive, and at
 	// most once a second when a token matches none of them. A withdrawn key stops working within 25 minutes. While the

@@ -10,7 +10,9 @@ import (
 // file name is the part of the path after the route's `path`; with path_exact and path_regex, it is the whole path.
 // Symbolic links that lead out of the directory are not followed.
 type Files struct {
-	// Root is the document root: an absolute path, the same on all nodes. A changed file takes effect within a second. Files
+	// Root is the document root: an absolute path, the same on all nodes. A changed file takes effect within a second. Replace
+	// files by renaming. A write in place breaks off the file's downloads, but can go unnoticed if the file grows, as a log
+	// does, or if a download is nearly complete. Files
 	// are read as the user nobody, and never from the node's data directory. Files that cannot be read get 403. A file dated
 	// 2000-01-01 or earlier, as in reproducible builds, has no Last-Modified, and gets an ETag from its contents if it has
 	// at most 64 MiB.

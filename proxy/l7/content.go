@@ -328,7 +328,12 @@ func (u *content) send() bool {
 	loop, reads, at := x.w.loop, x.w.reads, u.offset+u.at
 	go func() {
 		reads <- struct{}{}
-		n, outcome := socket.SendFile(fd, u.file.File, at, min(left, sendAtOnce))
+		n, outcome := int64(0), socket.SendRefused // Copying then reports the error.
+		if u.file.Rewritten() {
+			_ = syscall.Close(fd)
+		} else {
+			n, outcome = socket.SendFile(fd, u.file.File, at, min(left, sendAtOnce))
+		}
 		u.file.WasRead(at, n)
 		<-reads
 		if !loop.Post(func() { u.sent(to, n, outcome) }) {

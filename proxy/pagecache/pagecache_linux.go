@@ -4,6 +4,7 @@
 package pagecache
 
 import (
+	"errors"
 	"io"
 	"os"
 	"sync/atomic"
@@ -20,6 +21,7 @@ type File struct {
 	*os.File
 	raw     syscall.RawConn
 	storage storage
+	opened  unix.Stat_t
 	recent  atomic.Pointer[span]
 }
 
@@ -46,7 +48,7 @@ func New(f *os.File) *File {
 	out := &File{File: f}
 	out.raw, _ = f.SyscallConn() // It fails only for nil.
 	var fs unix.Statfs_t
-	out.use(func(fd int) { _ = unix.Fstatfs(fd, &fs) })
+	out.use(func(fd int) { _, _ = unix.Fstatfs(fd, &fs), unix.Fstat(fd, &out.opened) })
 	switch uint32(fs.Type) {
 	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC:
 		out.storage = disk
@@ -75,6 +77,30 @@ func InMemory(pieces [][]byte) (*File, error) {
 // use calls work with the descriptor, which stays open meanwhile. It does nothing if the file is closed.
 func (f *File) use(work func(fd int)) { _ = f.raw.Control(func(fd uintptr) { work(int(fd)) }) }
 
+// ErrRewritten means that a file was truncated or overwritten since it was opened. Further bytes would not belong to the earlier ones.
+var ErrRewritten = errors.New("the file was rewritten while it was being sent")
+
+// Rewritten reports whether the file was written to since it was opened. A file that has grown counts as appended to, like a log.
+// Unless the file is [File.Local], this may wait.
+func (f *File) Rewritten() (is bool) {
+	f.use(func(fd int) { is = f.rewritten(fd) })
+	return is
+}
+
+func (f *File) rewritten(fd int) bool {
+	var now unix.Stat_t
+	return unix.Fstat(fd, &now) == nil && (now.Size < f.opened.Size || now.Size == f.opened.Size && now.Mtim != f.opened.Mtim)
+}
+
+// ReadAt implements [io.ReaderAt]. It may wait for the disk, and may return ErrRewritten.
+func (f *File) ReadAt(b []byte, at int64) (int, error) {
+	n, err := f.File.ReadAt(b, at)
+	if f.Rewritten() {
+		return 0, ErrRewritten
+	}
+	return n, err
+}
+
 // Local reports whether the other methods can succeed on this file system.
 func (f *File) Local() bool { return f.storage != other }
 
@@ -90,7 +116,7 @@ func (f *File) ReadCached(b []byte, at int64) (n int) {
 	f.use(func(fd int) {
 		to := unix.Iovec{Base: &b[0]}
 		to.SetLen(len(b))
-		if m, _, errno := unix.RawSyscall6(unix.SYS_PREADV2, uintptr(fd), uintptr(unsafe.Pointer(&to)), 1, uintptr(at), 0, flags); errno == 0 {
+		if m, _, errno := unix.RawSyscall6(unix.SYS_PREADV2, uintptr(fd), uintptr(unsafe.Pointer(&to)), 1, uintptr(at), 0, flags); errno == 0 && !f.rewritten(fd) {
 			n = int(m)
 		}
 	})
@@ -144,6 +170,10 @@ func (f *File) WasRead(at, n int64) {
 func (f *File) SendCached(socket int, at, n int64) (sent int, err error) {
 	err = os.ErrClosed
 	f.use(func(fd int) {
+		if f.rewritten(fd) {
+			err = ErrRewritten
+			return
+		}
 		m, _, errno := unix.RawSyscall6(unix.SYS_SENDFILE, uintptr(socket), uintptr(fd), uintptr(unsafe.Pointer(&at)), uintptr(n), 0, 0)
 		switch {
 		case errno != 0:

@@ -80,3 +80,35 @@ func TestWhatWasReadIsRememberedBriefly(t *testing.T) {
 		}
 	})
 }
+
+func TestARewrittenFileGivesNoMoreBytes(t *testing.T) {
+	for name, c := range map[string]struct {
+		change    func(path string) error
+		rewritten bool
+	}{
+		"truncated":   {func(path string) error { return os.Truncate(path, 4) }, true},
+		"overwritten": {func(path string) error { return os.WriteFile(path, []byte("the next"), 0) }, true},
+		"grown":       {func(path string) error { return os.WriteFile(path, []byte("original, and more"), 0) }, false},
+		"renamed":     {func(path string) error { return os.Rename(path, path+".old") }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			path := t.TempDir() + "/file"
+			err := errors.Join(os.WriteFile(path, []byte("original"), 0o600), os.Chtimes(path, time.Time{}, time.Unix(1e9, 0)))
+			opened, failed := os.Open(path)
+			pair, unpaired := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
+			if err := errors.Join(err, failed, unpaired); err != nil {
+				t.Fatal(err)
+			}
+			f, b := New(opened), make([]byte, 2)
+			defer func() { _, _, _ = f.Close(), unix.Close(pair[0]), unix.Close(pair[1]) }()
+			if err := c.change(path); err != nil {
+				t.Fatal(err)
+			}
+			_, read := f.ReadAt(b, 0)
+			_, sent := f.SendCached(pair[0], 0, 2)
+			if errors.Is(read, ErrRewritten) != c.rewritten || errors.Is(sent, ErrRewritten) != c.rewritten || c.rewritten && f.ReadCached(b, 0) > 0 {
+				t.Errorf("reading: %v; sending: %v; want ErrRewritten: %v", read, sent, c.rewritten)
+			}
+		})
+	}
+}
