@@ -195,7 +195,7 @@ func (pl *pipeline) resume(h *held, then func(step.Request) step.Result) {
 		return
 	}
 	pl.held = nil
-	h.cancel()
+	defer h.cancel() // Until the step has had its turn, the end of the context means that the request has ended.
 	x.watchdog.disarm()
 	x.watchdog.touch()
 	x.become(routing)

@@ -220,6 +220,7 @@ func TestFiles(t *testing.T) {
 		{"several get all", request{target: "/", fields: map[string]string{"range": "bytes=1-2,4-5"}}, "200" + vary + "start!"},
 		{"none for HEAD (14.2)", request{method: "HEAD", target: "/", fields: map[string]string{"range": "bytes=1-2"}}, "200 Vary: Accept-Encoding,"},
 		{"beyond the end (15.5.17)", request{target: "/", fields: map[string]string{"range": "bytes=9-"}}, "416 Content-Range: bytes */6," + vary},
+		{"an empty suffix (14.1.2)", request{target: "/", fields: map[string]string{"range": "bytes=-0"}}, "416 Content-Range: bytes */6," + vary},
 		{"If-Range with the tag (13.1.5)", request{target: "/", fields: map[string]string{"range": "bytes=1-2", "if-range": tag}}, "206 Content-Range: bytes 1-2/6," + vary + "ta"},
 		{"and with another", request{target: "/", fields: map[string]string{"range": "bytes=1-2", "if-range": `"x"`}}, "200" + vary + "start!"},
 		{"If-None-Match (13.1.2)", request{target: "/", fields: map[string]string{"if-none-match": `"x", W/` + tag}}, "304 Vary: Accept-Encoding,"},
@@ -327,7 +328,7 @@ func TestConditionsCountWhileThePageForMissingFilesIsInMemory(t *testing.T) {
 		for _, tt := range []struct{ target, field, value, want string }{
 			{"/none", "range", "bytes=1-2", "404 lost"},
 			{"/a", "range", "bytes=1-2", "206 Content-Range: bytes 1-2/6, 12"},
-			{"/b", "if-none-match", `"6553f100-6"`, "304"},
+			{"/b", "if-none-match", `W/"6553f100.0-6"`, "304"}, // By the virtual clock, the file is new.
 			{"/c", "if-match", `"other"`, "412"},
 		} {
 			if got := ask(t, s, request{target: tt.target, fields: map[string]string{tt.field: tt.value}}); got != tt.want {
@@ -383,7 +384,7 @@ func TestTags(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := []string{tagOf(info, info.ModTime().Add(time.Second)), tagOf(info, info.ModTime().Add(time.Hour))}
-	if diff := cmp.Diff([]string{`W/"6553f100-2"`, `"6553f100-2"`}, got); diff != "" {
+	if diff := cmp.Diff([]string{`W/"6553f100.0-2"`, `"6553f100-2"`}, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	one, _ := Memory{"a": "1"}.Open("a")

@@ -32,7 +32,18 @@ const (
 
 // find opens the file, and returns the function that gives the step's result.
 func (s *Step) find(ctx context.Context, q *fileRequest) (answer func(step.Request) step.Result) {
-	onDisk(ctx, func() { answer = s.answer(q).result })
+	onDisk(ctx, func() {
+		found, keep := s.answer(q), func() bool { return true }
+		if c := found.ready.Content; c != nil && c.Close != nil {
+			keep = context.AfterFunc(ctx, c.Close) // Nobody takes the result if the request has ended meanwhile.
+		}
+		answer = func(r step.Request) step.Result {
+			if !keep() {
+				return step.Result{Refusal: refusal(ctx.Err())}
+			}
+			return found.result(r)
+		}
+	})
 	return answer
 }
 

@@ -39,6 +39,10 @@ func headOf(f *File, mediaType string, coding compress.Coding, conditions http.H
 	if since, err := http.ParseTime(conditions.Get("If-Modified-Since")); err == nil && since.Unix() != f.Modified.Unix() {
 		conditions.Del("If-Modified-Since")
 	}
+	// net/http answers a suffix that selects nothing with an invalid 206 (RFC 9110 section 14.1.2).
+	if part, ok := step.ParseRange([]byte(conditions.Get("Range")), f.Size); ok && part.Length == 0 {
+		conditions.Set("Range", fmt.Sprintf("bytes=%d-", f.Size))
+	}
 	// With the method HEAD, net/http writes no body.
 	http.ServeContent(to, &http.Request{Method: http.MethodHead, Header: conditions}, "", f.Modified, io.NewSectionReader(nil, 0, f.Size))
 	return to

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/pharos-lb/pharos/proxy/budget"
 )
 
 func TestALargeFileStaysOpenOnlyWhileItIsUnchanged(t *testing.T) {
@@ -128,4 +131,17 @@ func TestPlainRangesGetTheHeadThatNetHTTPWouldWrite(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", value, got, want)
 		}
 	}
+}
+
+func TestAFileIsClosedIfItsRequestEndsWhileItIsOpened(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, before := &Step{from: Directory(site(t, map[string]string{"a": strings.Repeat("x", 2*inMemory)}))}, budget.Descriptors.Files()
+		ctx, cancel := context.WithCancel(t.Context())
+		s.Request(request{method: http.MethodGet, target: "/a"}).Wait(ctx)
+		cancel()
+		time.Sleep(2 * cacheTTL)
+		if open := budget.Descriptors.Files() - before; open > 0 {
+			t.Errorf("%d files stay open", open)
+		}
+	})
 }

@@ -29,13 +29,12 @@ func validators(f *os.File, info fs.FileInfo, now time.Time) (modified time.Time
 
 // tagOf makes the entity tag of a file. It uses whole seconds of the modification time, which
 // copies preserve, so it is the same on all nodes. A file that has just changed may do so again
-// within the same second, so its tag is a weak one (RFC 9110 section 8.8.1).
+// within the same second, so its tag is a weak one (RFC 9110 section 8.8.1), which no later tag matches.
 func tagOf(info fs.FileInfo, now time.Time) string {
-	tag := fmt.Sprintf(`"%x-%x"`, info.ModTime().Unix(), info.Size())
 	if now.Sub(info.ModTime()) < 2*time.Second {
-		return "W/" + tag
+		return fmt.Sprintf(`W/"%x.%x-%x"`, info.ModTime().Unix(), info.ModTime().Nanosecond(), info.Size())
 	}
-	return tag
+	return fmt.Sprintf(`"%x-%x"`, info.ModTime().Unix(), info.Size())
 }
 
 // contentTag makes an entity tag from a file's contents. It is empty if they cannot be read.
