@@ -1,6 +1,8 @@
 package uring
 
 import (
+	"golang.org/x/sys/unix"
+
 	"github.com/pharos-lb/pharos/proxy/loop"
 	"github.com/pharos-lb/pharos/proxy/loop/socket"
 )
@@ -139,7 +141,7 @@ func (c *conn) shut() {
 	for _, op := range []struct {
 		k  kind
 		on bool
-	}{{kindReceive, c.receiving}, {kindWritable, c.polling}, {kindHangup, c.watching}, {kindConnect, c.connecting}, {kindReadable, c.awaiting}} {
+	}{{kindReceive, c.receiving && !c.endReceive()}, {kindWritable, c.polling}, {kindHangup, c.watching}, {kindConnect, c.connecting}, {kindReadable, c.awaiting}} {
 		if op.on {
 			l.cancel(c.tag(op.k))
 		}
@@ -149,4 +151,13 @@ func (c *conn) shut() {
 	}
 	l.release(int(c.slot))
 	l.load.Add(-1)
+}
+
+// crowdedFrom is the number of connections from which a loop avoids cancelling their receives.
+const crowdedFrom = 8192
+
+// endReceive makes the active receive complete by shutdown(2), which the peer does not notice, and reports whether it did. To cancel
+// an operation, the kernel searches 1/256 of all that wait. Among a million, that takes most of a millisecond.
+func (c *conn) endReceive() bool {
+	return c.loop.Load() >= c.loop.crowdedFrom && !c.connecting && unix.Shutdown(c.fd, unix.SHUT_RD) == nil
 }

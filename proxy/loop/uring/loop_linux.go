@@ -76,9 +76,10 @@ type Loop struct {
 	backlog []sqe // operations that did not fit into the submission queue
 	instant bool  // the next wait must not block, since an operation completes at once or an ACK is due
 
-	completed bool // An operation has completed since AfterCloses last looked.
-	ops       int  // number of operations that have not completed
-	ending    bool // no new operations may begin
+	crowdedFrom int  // Tests lower it.
+	completed   bool // An operation has completed since AfterCloses last looked.
+	ops         int  // number of operations that have not completed
+	ending      bool // no new operations may begin
 
 	load atomic.Int64 // connections of the loop
 
@@ -118,7 +119,7 @@ func New() (*Loop, error) {
 		b.close()
 		return nil, os.NewSyscallError("eventfd", err)
 	}
-	l := &Loop{ring: r, buffers: b, wakefd: wakefd, now: clock.Now(), wheel: loop.NewWheel(), in: make([]byte, loop.ReadSize), firstSingles: singleReceives}
+	l := &Loop{ring: r, buffers: b, wakefd: wakefd, now: clock.Now(), wheel: loop.NewWheel(), in: make([]byte, loop.ReadSize), firstSingles: singleReceives, crowdedFrom: crowdedFrom}
 	l.inbox.Wake = func() { _, _ = unix.Write(wakefd, []byte{1, 0, 0, 0, 0, 0, 0, 0}) }
 	l.slots = append(l.slots, slot{}) // slot 0 is not used
 	return l, nil

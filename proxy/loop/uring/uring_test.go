@@ -40,12 +40,12 @@ func TestEngine(t *testing.T) {
 }
 
 // A connection gets multishot receives only after several messages, and most tests send fewer.
-func TestEngineWithMultishotReceives(t *testing.T) {
+func TestACrowdedEngineWithMultishotReceives(t *testing.T) {
 	allowed(t)
 	looptest.Run(t, func() (loop.Driver, error) {
 		l, err := New()
 		if err == nil {
-			l.firstSingles, l.lingering.Patience = 0, looptest.LingerPatience
+			l.firstSingles, l.crowdedFrom, l.lingering.Patience = 0, 0, looptest.LingerPatience
 		}
 		return l, err
 	})
