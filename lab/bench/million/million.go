@@ -118,10 +118,11 @@ func (r *run) measure(ctx context.Context) error {
 	for _, k := range kinds {
 		r.clients.check(ctx, k)
 	}
-	r.o.Progress("upgrading")
+	r.o.Progress(fmt.Sprintf("upgrading; %d connections have answered", r.clients.count()))
 	if err := r.upgrade(ctx); err != nil {
 		return err
 	}
+	r.o.Progress("checking the connections that outlast an upgrade")
 	for i, k := range kinds {
 		if k.echoes {
 			r.clients.check(ctx, k) // These must outlast the upgrade.
