@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"bufio"
 	"bytes"
 	"crypto/sha256"
 	"fmt"
@@ -141,6 +142,37 @@ func TestCurlResumesADownload(t *testing.T) {
 		head := curl(t, version, "-I", fmt.Sprintf("http://%s/f/0", listening(p)))
 		if !strings.Contains(strings.ToLower(head), "\r\ncontent-length: 100\r\n") {
 			t.Errorf("%s -I: %q", version, head)
+		}
+	}
+}
+
+func TestADownloadNeverMixesTwoVersionsOfAFile(t *testing.T) {
+	const size = 48 << 20 // This is more than the sockets hold.
+	dir := publicDir(t)
+	config := oneHTTPS(t, named("a"))
+	config.Listeners[0].Protocol, config.Listeners[0].TLS = HTTP, nil
+	config.Listeners[0].Routes = []Route{{Name: "files", Steps: []step.Step{steptest.Step("files: {root: " + dir + "}")}}}
+	p, old := start(t, config), bytes.Repeat([]byte("a"), size)
+	for name, c := range map[string]struct {
+		flag  int
+		whole bool
+	}{"copied-over": {os.O_TRUNC, false}, "appended-to": {os.O_APPEND, true}} {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, old, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		conn := dial(t, listening(p))
+		_, _ = io.WriteString(conn, "GET /"+name+" HTTP/1.1\r\nHost: x\r\n\r\n")
+		response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		f, failed := os.OpenFile(path, os.O_WRONLY|c.flag, 0)
+		if err != nil || failed != nil {
+			t.Fatal(err, failed)
+		}
+		if _, err := f.Write(bytes.Repeat([]byte("b"), size+1)); err != nil || f.Close() != nil {
+			t.Fatal(err)
+		}
+		if got, err := io.ReadAll(response.Body); (err == nil) != c.whole || c.whole && !bytes.Equal(old, got) {
+			t.Errorf("%s: got %d bytes, %d of them new, and %v", name, len(got), bytes.Count(got, []byte("b")), err)
 		}
 	}
 }

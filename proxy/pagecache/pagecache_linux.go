@@ -22,8 +22,12 @@ type File struct {
 	raw     syscall.RawConn
 	storage storage
 	opened  unix.Stat_t
+	tail    [tailSize]byte // the last bytes when it was opened
 	recent  atomic.Pointer[span]
 }
+
+// tailSize is how many bytes tell a file that was appended to from one that was replaced by longer contents.
+const tailSize = 256
 
 // span is a part of a file that was read lately.
 type span struct {
@@ -49,6 +53,7 @@ func New(f *os.File) *File {
 	out.raw, _ = f.SyscallConn() // It fails only for nil.
 	var fs unix.Statfs_t
 	out.use(func(fd int) { _, _ = unix.Fstatfs(fd, &fs), unix.Fstat(fd, &out.opened) })
+	out.tail = out.readTail()
 	switch uint32(fs.Type) {
 	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC:
 		out.storage = disk
@@ -80,16 +85,29 @@ func (f *File) use(work func(fd int)) { _ = f.raw.Control(func(fd uintptr) { wor
 // ErrRewritten means that a file was truncated or overwritten since it was opened. Further bytes would not belong to the earlier ones.
 var ErrRewritten = errors.New("the file was rewritten while it was being sent")
 
-// Rewritten reports whether the file was written to since it was opened. A file that has grown counts as appended to, like a log.
-// Unless the file is [File.Local], this may wait.
+// errChanged means that only [File.Rewritten] can tell whether more may be sent.
+var errChanged = errors.New("the file has changed")
+
+// Rewritten reports whether the file was written to since it was opened, other than by appending, as to a log. It may wait for the disk.
 func (f *File) Rewritten() (is bool) {
-	f.use(func(fd int) { is = f.rewritten(fd) })
-	return is
+	var changed, grown bool
+	f.use(func(fd int) { changed, grown = f.compare(fd) })
+	return changed && (!grown || f.readTail() != f.tail)
 }
 
-func (f *File) rewritten(fd int) bool {
+// compare compares the file's present state with that when it was opened.
+func (f *File) compare(fd int) (changed, grown bool) {
 	var now unix.Stat_t
-	return unix.Fstat(fd, &now) == nil && (now.Size < f.opened.Size || now.Size == f.opened.Size && now.Mtim != f.opened.Mtim)
+	if unix.Fstat(fd, &now) != nil {
+		return false, false
+	}
+	return now.Size != f.opened.Size || now.Mtim != f.opened.Mtim, now.Size > f.opened.Size
+}
+
+func (f *File) readTail() (tail [tailSize]byte) {
+	n := min(tailSize, f.opened.Size)
+	_, _ = f.File.ReadAt(tail[:n], f.opened.Size-n) // Reading the body reports the error.
+	return tail
 }
 
 // ReadAt implements [io.ReaderAt]. It may wait for the disk, and may return ErrRewritten.
@@ -104,7 +122,8 @@ func (f *File) ReadAt(b []byte, at int64) (int, error) {
 // Local reports whether the other methods can succeed on this file system.
 func (f *File) Local() bool { return f.storage != other }
 
-// ReadCached reads as much of b as it can without the disk. The result is 0 for any error, and at the end of the file.
+// ReadCached reads as much of b as it can without the disk. The result is 0 for any error, at the end of the file, and once
+// the file has changed.
 func (f *File) ReadCached(b []byte, at int64) (n int) {
 	if !f.Local() || len(b) == 0 {
 		return 0
@@ -116,8 +135,10 @@ func (f *File) ReadCached(b []byte, at int64) (n int) {
 	f.use(func(fd int) {
 		to := unix.Iovec{Base: &b[0]}
 		to.SetLen(len(b))
-		if m, _, errno := unix.RawSyscall6(unix.SYS_PREADV2, uintptr(fd), uintptr(unsafe.Pointer(&to)), 1, uintptr(at), 0, flags); errno == 0 && !f.rewritten(fd) {
-			n = int(m)
+		if m, _, errno := unix.RawSyscall6(unix.SYS_PREADV2, uintptr(fd), uintptr(unsafe.Pointer(&to)), 1, uintptr(at), 0, flags); errno == 0 {
+			if changed, _ := f.compare(fd); !changed {
+				n = int(m)
+			}
 		}
 	})
 	return n
@@ -166,12 +187,12 @@ func (f *File) WasRead(at, n int64) {
 }
 
 // SendCached sends up to n bytes, which must be [File.Cached], to a non-blocking socket. It returns [io.EOF] if the file
-// has no byte at that offset, and [unix.EAGAIN] if the socket is full.
+// has no byte at that offset, and [unix.EAGAIN] if the socket is full. It fails once the file has changed.
 func (f *File) SendCached(socket int, at, n int64) (sent int, err error) {
 	err = os.ErrClosed
 	f.use(func(fd int) {
-		if f.rewritten(fd) {
-			err = ErrRewritten
+		if changed, _ := f.compare(fd); changed {
+			err = errChanged
 			return
 		}
 		m, _, errno := unix.RawSyscall6(unix.SYS_SENDFILE, uintptr(socket), uintptr(fd), uintptr(unsafe.Pointer(&at)), uintptr(n), 0, 0)

@@ -88,7 +88,8 @@ func TestARewrittenFileGivesNoMoreBytes(t *testing.T) {
 	}{
 		"truncated":   {func(path string) error { return os.Truncate(path, 4) }, true},
 		"overwritten": {func(path string) error { return os.WriteFile(path, []byte("the next"), 0) }, true},
-		"grown":       {func(path string) error { return os.WriteFile(path, []byte("original, and more"), 0) }, false},
+		"appended to": {func(path string) error { return os.WriteFile(path, []byte("original, and more"), 0) }, false},
+		"longer":      {func(path string) error { return os.WriteFile(path, []byte("a longer one"), 0) }, true},
 		"renamed":     {func(path string) error { return os.Rename(path, path+".old") }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -106,7 +107,7 @@ func TestARewrittenFileGivesNoMoreBytes(t *testing.T) {
 			}
 			_, read := f.ReadAt(b, 0)
 			_, sent := f.SendCached(pair[0], 0, 2)
-			if errors.Is(read, ErrRewritten) != c.rewritten || errors.Is(sent, ErrRewritten) != c.rewritten || c.rewritten && f.ReadCached(b, 0) > 0 {
+			if errors.Is(read, ErrRewritten) != c.rewritten || c.rewritten && (sent == nil || f.ReadCached(b, 0) > 0) {
 				t.Errorf("reading: %v; sending: %v; want ErrRewritten: %v", read, sent, c.rewritten)
 			}
 		})
