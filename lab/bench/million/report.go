@@ -66,7 +66,11 @@ func (r *Report) Table(w io.Writer) error {
 	few, all := r.Held[0], r.Held[1]
 	fmt.Fprintf(&s, "\nconnections\t%d\t%d\tratio\n", few.Connections, all.Connections)
 	row := func(name, unit string, scale float64, a, b int64) {
-		fmt.Fprintf(&s, "%s\t%.2f %s\t%.2f %s\t%.1f\n", name, float64(a)/scale, unit, float64(b)/scale, unit, float64(b)/float64(a))
+		ratio := "-" // Some kernels count CPU time only in steps of 10 ms.
+		if a > 0 && b > 0 {
+			ratio = fmt.Sprintf("%.1f", float64(b)/float64(a))
+		}
+		fmt.Fprintf(&s, "%s\t%.2f %s\t%.2f %s\t%s\n", name, float64(a)/scale, unit, float64(b)/scale, unit, ratio)
 	}
 	times := func(name string, a, b time.Duration) { row(name, "ms", 1e6, int64(a), int64(b)) }
 	costs := func(name string, a, b Cost) {
