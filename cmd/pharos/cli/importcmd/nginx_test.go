@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/configdoc"
 	"github.com/pharos-lb/pharos/cluster/config"
@@ -271,6 +272,10 @@ func prepare(t *testing.T, folder, text string) {
 				t.Fatal(err)
 			}
 			write(t, name, "file "+name+"\n")
+			// Unlike nginx, Pharos gives a file a provisional tag during its first seconds.
+			if err := os.Chtimes(name, time.Time{}, time.Now().Add(-time.Minute)); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
 }
