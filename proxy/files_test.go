@@ -176,3 +176,35 @@ func TestADownloadNeverMixesTwoVersionsOfAFile(t *testing.T) {
 		}
 	}
 }
+
+// The whole file fits into the proxy's socket, where truncating it turns the queued bytes into zeros.
+func TestASlowDownloadOfATruncatedFileBreaksOff(t *testing.T) {
+	dir, want := publicDir(t), bytes.Repeat([]byte("a"), 700_000)
+	config := oneHTTPS(t, named("a"))
+	config.Listeners[0].Protocol, config.Listeners[0].TLS = HTTP, nil
+	config.Listeners[0].Routes = []Route{{Name: "files", Steps: []step.Step{steptest.Step("files: {root: " + dir + "}")}}}
+	if err := os.WriteFile(dir+"/a", want, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	conn := dial(t, listening(start(t, config)))
+	if err := conn.SetReadBuffer(32 << 10); err != nil { // This also keeps the window from growing.
+		t.Fatal(err)
+	}
+	in := bufio.NewReader(conn)
+	for _, truncates := range []bool{false, false, true} {
+		_, _ = io.WriteString(conn, "GET /a HTTP/1.1\r\nHost: x\r\n\r\n")
+		response, err := http.ReadResponse(in, nil)
+		if err == nil {
+			_, err = io.CopyN(io.Discard, response.Body, 300_000)
+		}
+		if err == nil && truncates {
+			err = os.Truncate(dir+"/a", 1000)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := io.ReadAll(response.Body); (err != nil) != truncates || err == nil && !bytes.Equal(got, want[300_000:]) {
+			t.Errorf("truncated: %v; got %d more bytes, %d of them zeros, and %v", truncates, len(got), bytes.Count(got, []byte{0}), err)
+		}
+	}
+}

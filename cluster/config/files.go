@@ -11,10 +11,9 @@ import (
 // Symbolic links that lead out of the directory are not followed.
 type Files struct {
 	// Root is the document root: an absolute path, the same on all nodes. A changed file takes effect within a second. Replace
-	// files by renaming. A write in place, other than an append, breaks off the file's downloads, but can still change the
-	// bytes that a socket has queued. Files are read as the user nobody, and never from the node's data directory. Files that
-	// cannot be read get 403. A file dated 2000-01-01 or earlier, as in reproducible builds, has no Last-Modified, and gets
-	// an ETag from its contents if it has at most 64 MiB.
+	// files by renaming: a write in place, other than an append, breaks off the file's downloads. Files are read as the user
+	// nobody, and never from the node's data directory. Files that cannot be read get 403. A file dated 2000-01-01 or earlier,
+	// as in reproducible builds, has no Last-Modified, and gets an ETag from its contents if it has at most 64 MiB.
 	Root    string       `json:"root" max:"4096"`
 	Content []InlineFile `json:"content" max:"100"`                         // small files that are written inline in the document, such as robots.txt
 	Index   string       `json:"index" default:"index.html" format:"token"` // the index file that is served for a directory; `none` turns this off

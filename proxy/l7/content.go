@@ -18,17 +18,18 @@ import (
 // content is an upstream that sends a step's response in place of a server's, one piece each time the client has taken
 // the previous one. The loop sends what is in memory, and a goroutine whatever may need a disk.
 type content struct {
-	x      *exchange // nil: it has ended
-	c      *step.Content
-	memory step.Memory     // It has the body, unless it is nil.
-	file   *pagecache.File // So has this.
-	offset int64           // of the body in memory and file
-	at     int64           // This many bytes of the body were passed on.
-	flow   loop.Flow
-	length [20]byte // This is the memory for the value of Content-Length.
-	busy   bool     // Another goroutine reads or sends, or the content waits for its turn.
-	copies bool     // sendfile(2) does not work for this file or connection
-	cold   bool     // A part of the file was not cached. The next ones may seem so while the disk still reads them ahead.
+	x       *exchange // nil: it has ended
+	c       *step.Content
+	memory  step.Memory     // It has the body, unless it is nil.
+	file    *pagecache.File // So has this.
+	offset  int64           // of the body in memory and file
+	at      int64           // This many bytes of the body were passed on.
+	flow    loop.Flow
+	length  [20]byte // This is the memory for the value of Content-Length.
+	busy    bool     // Another goroutine reads or sends, or the content waits for its turn.
+	copies  bool     // sendfile(2) does not work for this file or connection
+	cold    bool     // A part of the file was not cached. The next ones may seem so while the disk still reads them ahead.
+	limited bool     // awaitSent has lowered the socket's limit.
 }
 
 const (
@@ -271,13 +272,52 @@ func (u *content) socket() loop.Socket {
 	return to
 }
 
+// sendable returns how many more bytes sendfile(2) may send. A socket only refers to a file's pages, so a write to the file changes the
+// bytes that it has queued. Therefore the last byte is copied, after the others have left, and only if the file is unchanged.
+func (u *content) sendable() int64 {
+	if u.memory != nil {
+		return u.c.Length - u.at
+	}
+	return u.c.Length - u.at - 1
+}
+
+// awaitSent waits until the socket has sent its queue. It reports false if that has happened.
+func (u *content) awaitSent(to loop.Socket) bool {
+	fd, ok := to.Lend()
+	if !ok {
+		return false
+	}
+	unsent := socket.Unsent(fd)
+	if unsent == 0 {
+		if u.limited {
+			u.limited = false
+			socket.LimitUnsent(fd, socket.MostUnsent)
+		}
+		return false
+	}
+	// A long queue is awaited by halves, so that the watchdog sees a slow client's progress.
+	if unsent < pieceOfFile {
+		unsent = 1
+	}
+	u.limited = true
+	u.x.watchdog.touch()
+	socket.LimitUnsent(fd, unsent)
+	to.AwaitRoom()
+	return true
+}
+
 // sendCached calls sendfile(2) on the loop, or waits for a turn to do so. It reports false if that is not possible now.
 func (u *content) sendCached() bool {
 	to := u.socket()
-	if to == nil || u.file == nil || u.cold {
+	switch {
+	case to == nil || u.file == nil:
+		return false
+	case u.sendable() == 0:
+		return u.awaitSent(to)
+	case u.cold:
 		return false
 	}
-	x, at, most := u.x, u.offset+u.at, min(u.c.Length-u.at, sendInTurn)
+	x, at, most := u.x, u.offset+u.at, min(u.sendable(), sendInTurn)
 	if u.congested() {
 		x.down.flush()
 		u.awaitTurn()
@@ -316,8 +356,8 @@ func (u *content) sendCached() bool {
 
 // send calls sendfile(2) on another goroutine. It reports false if that is not possible now.
 func (u *content) send() bool {
-	x, to, left := u.x, u.socket(), u.c.Length-u.at
-	if to == nil || u.file == nil || u.memory != nil {
+	x, to, left := u.x, u.socket(), u.sendable()
+	if to == nil || u.file == nil || u.memory != nil || left == 0 {
 		return false
 	}
 	fd, err := to.Duplicate()

@@ -26,7 +26,15 @@ func Space(fd int) int {
 	used := int(memory[unix.SK_MEMINFO_WMEM_QUEUED])
 	space := int(memory[unix.SK_MEMINFO_SNDBUF]) - used
 	if used > MostUnsent-loop.ReadSize {
-		space = min(space, MostUnsent-queued(fd, unix.SIOCOUTQNSD))
+		space = min(space, MostUnsent-Unsent(fd))
 	}
 	return min(max(space, 0), loop.ReadSize)
+}
+
+// Unsent returns how many bytes TCP has not sent yet.
+func Unsent(fd int) int { return queued(fd, unix.SIOCOUTQNSD) }
+
+// LimitUnsent replaces MostUnsent for one socket. It is writable while less than half of that is unsent (tcp_notsent_lowat in ip-sysctl.rst).
+func LimitUnsent(fd, most int) {
+	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, most)
 }
