@@ -141,7 +141,7 @@ func (c *conn) shut() {
 	for _, op := range []struct {
 		k  kind
 		on bool
-	}{{kindReceive, c.receiving && !c.endReceive()}, {kindWritable, c.polling}, {kindHangup, c.watching}, {kindConnect, c.connecting}, {kindReadable, c.awaiting}} {
+	}{{kindReceive, c.receiving && (c.connecting || !l.endReceive(c.fd))}, {kindWritable, c.polling}, {kindHangup, c.watching}, {kindConnect, c.connecting}, {kindReadable, c.awaiting}} {
 		if op.on {
 			l.cancel(c.tag(op.k))
 		}
@@ -156,8 +156,8 @@ func (c *conn) shut() {
 // crowdedFrom is the number of connections from which a loop avoids cancelling their receives.
 const crowdedFrom = 8192
 
-// endReceive makes the active receive complete by shutdown(2), which the peer does not notice, and reports whether it did. To cancel
+// endReceive makes a socket's receive complete by shutdown(2), which the peer does not notice, and reports whether it did. To cancel
 // an operation, the kernel searches 1/256 of all that wait. Among a million, that takes most of a millisecond.
-func (c *conn) endReceive() bool {
-	return c.loop.Load() >= c.loop.crowdedFrom && !c.connecting && unix.Shutdown(c.fd, unix.SHUT_RD) == nil
+func (l *Loop) endReceive(fd int) bool {
+	return l.Load() >= l.crowdedFrom && unix.Shutdown(fd, unix.SHUT_RD) == nil
 }
