@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/lab/drill"
+	"github.com/pharos-lb/pharos/lab/drill/oracle"
 	"github.com/pharos-lb/pharos/lab/topo"
 )
 
@@ -217,14 +218,34 @@ func (s *testbed) conclusiveAfter(t *testing.T, ready func(), argv ...string) re
 	ready()
 	r := s.run(argv...)
 	for range 2 {
-		if r.code != invalid {
+		if r.code == invalid {
+			t.Logf("AGAIN  the run was invalid\n%s", r.stderr)
+		} else if pause := longestPause(r); r.code == 1 && pause > oracle.DefaultMaxLate {
+			t.Logf("AGAIN  the run failed, but the machine paused for %v\n%s", pause, r.stderr)
+		} else {
 			break
 		}
-		t.Logf("AGAIN  the run was invalid\n%s", r.stderr)
 		ready()
 		r = s.run(argv...)
 	}
 	return r
+}
+
+// longestPause returns how late the prober of a drill has been. The tests allow much of that, so that a run on a busy machine can pass. But
+// a pause of the whole machine makes the router's BFD drop healthy nodes, so it also explains a failure.
+func longestPause(r result) (pause time.Duration) {
+	var report struct {
+		Runs []struct {
+			Prober struct {
+				MaxLateMS float64 `json:"max_late_ms"`
+			}
+		}
+	}
+	_ = json.Unmarshal([]byte(r.stdout), &report) // Without a report, nothing excuses the failure.
+	for _, run := range report.Runs {
+		pause = max(pause, time.Duration(run.Prober.MaxLateMS*float64(time.Millisecond)))
+	}
+	return pause
 }
 
 // awaitWhole waits until the router has all nodes, if the lab has one and is in network namespaces. A node may still be
