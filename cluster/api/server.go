@@ -25,6 +25,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/host"
 	"github.com/pharos-lb/pharos/cluster/api/injection"
 	"github.com/pharos-lb/pharos/cluster/api/leader"
+	"github.com/pharos-lb/pharos/cluster/api/logs"
 	"github.com/pharos-lb/pharos/cluster/api/members"
 	"github.com/pharos-lb/pharos/cluster/api/nodestatus"
 	"github.com/pharos-lb/pharos/cluster/api/observe"
@@ -108,6 +109,7 @@ type Server struct {
 	*drillsService
 	*observeService
 	*eventsService
+	*logsService
 	*trafficService
 
 	identity *security.Identity
@@ -131,6 +133,7 @@ type (
 	drillsService     = drills.Service
 	observeService    = observe.Service
 	eventsService     = events.Service
+	logsService       = logs.Service
 	trafficService    = traffic.Service
 )
 
@@ -185,6 +188,7 @@ func compose(c Config) *Server {
 		drillsService:  &drills.Service{Host: h, Faults: c.Faults, Peers: group, Leader: proposer, Auditor: auditor, Statuses: statuses},
 		observeService: observe.New(h, redactor, group, preparer, statuses),
 		eventsService:  &events.Service{Host: h, Peers: group, Access: authorizer, Stopping: stopping},
+		logsService:    &logs.Service{Host: h, Peers: group, Stopping: stopping},
 
 		identity: c.Identity, builds: builds, logger: c.Logger, stopping: stopping,
 	}

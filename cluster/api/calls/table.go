@@ -63,6 +63,7 @@ var All = []Call{
 	{Name: "WAFReport", Role: security.View, State: StateOptional, Routes: get("/v1/waf-report")},
 	{Name: "ListCertificates", Role: security.View, Routes: get("/v1/certificates")},
 	{Name: "AuditLog", Role: security.View, State: StateOptional, Routes: get("/v1/audit")},
+	{Name: "Logs", Role: security.View, State: StateOptional, Routes: get("/v1/logs")},
 	{Name: "Watch", Role: security.View, Routes: get("/v1/watch")},
 
 	// Traffic operations.
@@ -167,6 +168,7 @@ var All = []Call{
 	{Name: "NodePurge"},
 	{Name: "NodeWAFReport"},
 	{Name: "NodeAudit"},
+	{Name: "NodeLogs"},
 }
 
 func always(any) bool { return true }

@@ -2642,6 +2642,618 @@ func (x *NodeAuditResponse) GetLines() map[string][]byte {
 	return nil
 }
 
+// LogsRequest says which entries are wanted. A field that is not set matches all entries.
+type LogsRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Client string                 `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"` // an address or a network
+	// status is a status such as 502, a class such as 5xx, or "error": 5xx, and all that a node or a server broke off.
+	Status    string                 `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
+	Since     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"` // entries that ended at this time or later
+	Until     *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=until,proto3" json:"until,omitempty"` // entries that ended before this time
+	RequestId string                 `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Listener  string                 `protobuf:"bytes,6,opt,name=listener,proto3" json:"listener,omitempty"`
+	Route     string                 `protobuf:"bytes,7,opt,name=route,proto3" json:"route,omitempty"` // ROUTE or LISTENER/ROUTE; the route (none) stands for requests without one
+	Pool      string                 `protobuf:"bytes,8,opt,name=pool,proto3" json:"pool,omitempty"`
+	Server    string                 `protobuf:"bytes,9,opt,name=server,proto3" json:"server,omitempty"` // SERVER or POOL/SERVER
+	Node      string                 `protobuf:"bytes,10,opt,name=node,proto3" json:"node,omitempty"`
+	Owner     string                 `protobuf:"bytes,11,opt,name=owner,proto3" json:"owner,omitempty"`
+	Limit     int32                  `protobuf:"varint,12,opt,name=limit,proto3" json:"limit,omitempty"` // how many entries at most, up to 10000; 0: 100. Without "after", they are the latest that match.
+	After     string                 `protobuf:"bytes,13,opt,name=after,proto3" json:"after,omitempty"`  // returns what the nodes have recorded since an earlier answer: pass its field "next"
+	// wait is how long to wait with "after" if there is nothing new yet, at most 1m.
+	Wait          *durationpb.Duration `protobuf:"bytes,14,opt,name=wait,proto3" json:"wait,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogsRequest) Reset() {
+	*x = LogsRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogsRequest) ProtoMessage() {}
+
+func (x *LogsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogsRequest.ProtoReflect.Descriptor instead.
+func (*LogsRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *LogsRequest) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *LogsRequest) GetStatus() string {
+	if x != nil {
+		return x.Status
+	}
+	return ""
+}
+
+func (x *LogsRequest) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *LogsRequest) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+func (x *LogsRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *LogsRequest) GetListener() string {
+	if x != nil {
+		return x.Listener
+	}
+	return ""
+}
+
+func (x *LogsRequest) GetRoute() string {
+	if x != nil {
+		return x.Route
+	}
+	return ""
+}
+
+func (x *LogsRequest) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *LogsRequest) GetServer() string {
+	if x != nil {
+		return x.Server
+	}
+	return ""
+}
+
+func (x *LogsRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *LogsRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *LogsRequest) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *LogsRequest) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+func (x *LogsRequest) GetWait() *durationpb.Duration {
+	if x != nil {
+		return x.Wait
+	}
+	return nil
+}
+
+type LogsResponse struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Entries []*LogEntry            `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"` // the oldest first
+	Next    string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`       // for "after", to get what follows
+	// more says that the limit has cut the answer. Without "after", earlier entries match too: pass the time of the first
+	// entry as "until". With "after", there are later ones already.
+	More          bool       `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	Gaps          []*LogGap  `protobuf:"bytes,4,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	Unasked       []*Unasked `protobuf:"bytes,5,rep,name=unasked,proto3" json:"unasked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogsResponse) Reset() {
+	*x = LogsResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogsResponse) ProtoMessage() {}
+
+func (x *LogsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogsResponse.ProtoReflect.Descriptor instead.
+func (*LogsResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *LogsResponse) GetEntries() []*LogEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *LogsResponse) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
+func (x *LogsResponse) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *LogsResponse) GetGaps() []*LogGap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+func (x *LogsResponse) GetUnasked() []*Unasked {
+	if x != nil {
+		return x.Unasked
+	}
+	return nil
+}
+
+// LogGap says that a node no longer has entries that might have matched.
+type LogGap struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`       // of the entries: errors, others or all
+	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`   // evicted, or restarted, which includes an upgrade
+	Until         *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=until,proto3" json:"until,omitempty"`     // the node has all entries of this kind that ended after this time
+	Message       string                 `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"` // the same as a sentence
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogGap) Reset() {
+	*x = LogGap{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogGap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogGap) ProtoMessage() {}
+
+func (x *LogGap) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogGap.ProtoReflect.Descriptor instead.
+func (*LogGap) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *LogGap) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *LogGap) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *LogGap) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *LogGap) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+func (x *LogGap) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+// LogEntry is a request, or a connection or flow of a TCP or UDP listener. The fields are those of the access log, and
+// are empty if its format omits them.
+type LogEntry struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Time          *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"` // when it ended
+	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
+	Listener      string                 `protobuf:"bytes,4,opt,name=listener,proto3" json:"listener,omitempty"`
+	Client        string                 `protobuf:"bytes,5,opt,name=client,proto3" json:"client,omitempty"`     // the address, with the port if that is known
+	Protocol      string                 `protobuf:"bytes,6,opt,name=protocol,proto3" json:"protocol,omitempty"` // HTTP/1.0, HTTP/1.1, HTTP/2.0, tcp, tls or udp
+	Tls           bool                   `protobuf:"varint,7,opt,name=tls,proto3" json:"tls,omitempty"`
+	User          string                 `protobuf:"bytes,8,opt,name=user,proto3" json:"user,omitempty"`
+	Method        string                 `protobuf:"bytes,9,opt,name=method,proto3" json:"method,omitempty"`
+	Host          string                 `protobuf:"bytes,10,opt,name=host,proto3" json:"host,omitempty"`
+	Target        string                 `protobuf:"bytes,11,opt,name=target,proto3" json:"target,omitempty"` // path and query; only the role admin sees the query
+	Agent         string                 `protobuf:"bytes,12,opt,name=agent,proto3" json:"agent,omitempty"`
+	Status        uint32                 `protobuf:"varint,13,opt,name=status,proto3" json:"status,omitempty"` // 0: there was no response
+	Route         string                 `protobuf:"bytes,14,opt,name=route,proto3" json:"route,omitempty"`
+	Pool          string                 `protobuf:"bytes,15,opt,name=pool,proto3" json:"pool,omitempty"`
+	Server        string                 `protobuf:"bytes,16,opt,name=server,proto3" json:"server,omitempty"`
+	Tries         uint32                 `protobuf:"varint,17,opt,name=tries,proto3" json:"tries,omitempty"`
+	BytesIn       uint64                 `protobuf:"varint,18,opt,name=bytes_in,json=bytesIn,proto3" json:"bytes_in,omitempty"`
+	BytesOut      uint64                 `protobuf:"varint,19,opt,name=bytes_out,json=bytesOut,proto3" json:"bytes_out,omitempty"`
+	Total         *durationpb.Duration   `protobuf:"bytes,20,opt,name=total,proto3" json:"total,omitempty"`
+	Why           string                 `protobuf:"bytes,21,opt,name=why,proto3" json:"why,omitempty"` // why it did not end normally: a reason code
+	Detail        string                 `protobuf:"bytes,22,opt,name=detail,proto3" json:"detail,omitempty"`
+	RequestId     string                 `protobuf:"bytes,23,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Error         bool                   `protobuf:"varint,24,opt,name=error,proto3" json:"error,omitempty"` // it matches the status "error"
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogEntry) Reset() {
+	*x = LogEntry{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogEntry) ProtoMessage() {}
+
+func (x *LogEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
+func (*LogEntry) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *LogEntry) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *LogEntry) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *LogEntry) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *LogEntry) GetListener() string {
+	if x != nil {
+		return x.Listener
+	}
+	return ""
+}
+
+func (x *LogEntry) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *LogEntry) GetProtocol() string {
+	if x != nil {
+		return x.Protocol
+	}
+	return ""
+}
+
+func (x *LogEntry) GetTls() bool {
+	if x != nil {
+		return x.Tls
+	}
+	return false
+}
+
+func (x *LogEntry) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *LogEntry) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
+func (x *LogEntry) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *LogEntry) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *LogEntry) GetAgent() string {
+	if x != nil {
+		return x.Agent
+	}
+	return ""
+}
+
+func (x *LogEntry) GetStatus() uint32 {
+	if x != nil {
+		return x.Status
+	}
+	return 0
+}
+
+func (x *LogEntry) GetRoute() string {
+	if x != nil {
+		return x.Route
+	}
+	return ""
+}
+
+func (x *LogEntry) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *LogEntry) GetServer() string {
+	if x != nil {
+		return x.Server
+	}
+	return ""
+}
+
+func (x *LogEntry) GetTries() uint32 {
+	if x != nil {
+		return x.Tries
+	}
+	return 0
+}
+
+func (x *LogEntry) GetBytesIn() uint64 {
+	if x != nil {
+		return x.BytesIn
+	}
+	return 0
+}
+
+func (x *LogEntry) GetBytesOut() uint64 {
+	if x != nil {
+		return x.BytesOut
+	}
+	return 0
+}
+
+func (x *LogEntry) GetTotal() *durationpb.Duration {
+	if x != nil {
+		return x.Total
+	}
+	return nil
+}
+
+func (x *LogEntry) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *LogEntry) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *LogEntry) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *LogEntry) GetError() bool {
+	if x != nil {
+		return x.Error
+	}
+	return false
+}
+
+type NodeLogsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Entries       []*LogEntry            `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`     // with "after", in the order in which the node stored them; otherwise the oldest first
+	Positions     []string               `protobuf:"bytes,2,rep,name=positions,proto3" json:"positions,omitempty"` // with "after", for each entry, the position that follows it
+	Next          string                 `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`           // the position that follows all entries
+	More          bool                   `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
+	Gaps          []*LogGap              `protobuf:"bytes,5,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeLogsResponse) Reset() {
+	*x = NodeLogsResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeLogsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeLogsResponse) ProtoMessage() {}
+
+func (x *NodeLogsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeLogsResponse.ProtoReflect.Descriptor instead.
+func (*NodeLogsResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *NodeLogsResponse) GetEntries() []*LogEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *NodeLogsResponse) GetPositions() []string {
+	if x != nil {
+		return x.Positions
+	}
+	return nil
+}
+
+func (x *NodeLogsResponse) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
+func (x *NodeLogsResponse) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *NodeLogsResponse) GetGaps() []*LogGap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
 type GetResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
@@ -2653,7 +3265,7 @@ type GetResponse struct {
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[36]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2665,7 +3277,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[36]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2678,7 +3290,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{36}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *GetResponse) GetVersion() uint64 {
@@ -2710,7 +3322,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[37]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2722,7 +3334,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[37]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2735,7 +3347,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{37}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{42}
 }
 
 type StatusResponse struct {
@@ -2752,7 +3364,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[38]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2764,7 +3376,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[38]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2777,7 +3389,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{38}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *StatusResponse) GetNode() *NodeStatusResponse {
@@ -2830,7 +3442,7 @@ type GetRegistryRequest struct {
 
 func (x *GetRegistryRequest) Reset() {
 	*x = GetRegistryRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[39]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2842,7 +3454,7 @@ func (x *GetRegistryRequest) String() string {
 func (*GetRegistryRequest) ProtoMessage() {}
 
 func (x *GetRegistryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[39]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2855,7 +3467,7 @@ func (x *GetRegistryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRegistryRequest.ProtoReflect.Descriptor instead.
 func (*GetRegistryRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{39}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{44}
 }
 
 // RegistryStatus is how the cluster follows the registry's database.
@@ -2873,7 +3485,7 @@ type RegistryStatus struct {
 
 func (x *RegistryStatus) Reset() {
 	*x = RegistryStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[40]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2885,7 +3497,7 @@ func (x *RegistryStatus) String() string {
 func (*RegistryStatus) ProtoMessage() {}
 
 func (x *RegistryStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[40]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2898,7 +3510,7 @@ func (x *RegistryStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryStatus.ProtoReflect.Descriptor instead.
 func (*RegistryStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{40}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RegistryStatus) GetMode() string {
@@ -2956,7 +3568,7 @@ type RegistryPool struct {
 
 func (x *RegistryPool) Reset() {
 	*x = RegistryPool{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[41]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2968,7 +3580,7 @@ func (x *RegistryPool) String() string {
 func (*RegistryPool) ProtoMessage() {}
 
 func (x *RegistryPool) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[41]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2981,7 +3593,7 @@ func (x *RegistryPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryPool.ProtoReflect.Descriptor instead.
 func (*RegistryPool) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{41}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RegistryPool) GetName() string {
@@ -3026,7 +3638,7 @@ type PoolChange struct {
 
 func (x *PoolChange) Reset() {
 	*x = PoolChange{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[42]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3038,7 +3650,7 @@ func (x *PoolChange) String() string {
 func (*PoolChange) ProtoMessage() {}
 
 func (x *PoolChange) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[42]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3051,7 +3663,7 @@ func (x *PoolChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolChange.ProtoReflect.Descriptor instead.
 func (*PoolChange) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{42}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PoolChange) GetId() string {
@@ -3099,7 +3711,7 @@ type AcceptRemovalRequest struct {
 
 func (x *AcceptRemovalRequest) Reset() {
 	*x = AcceptRemovalRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[43]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3111,7 +3723,7 @@ func (x *AcceptRemovalRequest) String() string {
 func (*AcceptRemovalRequest) ProtoMessage() {}
 
 func (x *AcceptRemovalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[43]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3124,7 +3736,7 @@ func (x *AcceptRemovalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptRemovalRequest.ProtoReflect.Descriptor instead.
 func (*AcceptRemovalRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{43}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *AcceptRemovalRequest) GetPool() string {
@@ -3150,7 +3762,7 @@ type AcceptRemovalResponse struct {
 
 func (x *AcceptRemovalResponse) Reset() {
 	*x = AcceptRemovalResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[44]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3162,7 +3774,7 @@ func (x *AcceptRemovalResponse) String() string {
 func (*AcceptRemovalResponse) ProtoMessage() {}
 
 func (x *AcceptRemovalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[44]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3175,7 +3787,7 @@ func (x *AcceptRemovalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptRemovalResponse.ProtoReflect.Descriptor instead.
 func (*AcceptRemovalResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{44}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *AcceptRemovalResponse) GetRevision() uint64 {
@@ -3197,7 +3809,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[45]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3209,7 +3821,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[45]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3222,7 +3834,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{45}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *WatchRequest) GetAfterRevision() uint64 {
@@ -3261,7 +3873,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[46]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3273,7 +3885,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[46]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3286,7 +3898,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{46}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Event) GetTime() *timestamppb.Timestamp {
@@ -3377,7 +3989,7 @@ type NodeStatusRequest struct {
 
 func (x *NodeStatusRequest) Reset() {
 	*x = NodeStatusRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[47]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3389,7 +4001,7 @@ func (x *NodeStatusRequest) String() string {
 func (*NodeStatusRequest) ProtoMessage() {}
 
 func (x *NodeStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[47]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3402,7 +4014,7 @@ func (x *NodeStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatusRequest.ProtoReflect.Descriptor instead.
 func (*NodeStatusRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{47}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *NodeStatusRequest) GetBrief() bool {
@@ -3442,7 +4054,7 @@ type NodeStatusResponse struct {
 
 func (x *NodeStatusResponse) Reset() {
 	*x = NodeStatusResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[48]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3454,7 +4066,7 @@ func (x *NodeStatusResponse) String() string {
 func (*NodeStatusResponse) ProtoMessage() {}
 
 func (x *NodeStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[48]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3467,7 +4079,7 @@ func (x *NodeStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatusResponse.ProtoReflect.Descriptor instead.
 func (*NodeStatusResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{48}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *NodeStatusResponse) GetName() string {
@@ -3640,7 +4252,7 @@ type CertificateStatus struct {
 
 func (x *CertificateStatus) Reset() {
 	*x = CertificateStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[49]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3652,7 +4264,7 @@ func (x *CertificateStatus) String() string {
 func (*CertificateStatus) ProtoMessage() {}
 
 func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[49]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3665,7 +4277,7 @@ func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
 func (*CertificateStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{49}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CertificateStatus) GetName() string {
@@ -3725,7 +4337,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[50]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3737,7 +4349,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[50]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3750,7 +4362,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{50}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{55}
 }
 
 type ListCertificatesResponse struct {
@@ -3762,7 +4374,7 @@ type ListCertificatesResponse struct {
 
 func (x *ListCertificatesResponse) Reset() {
 	*x = ListCertificatesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[51]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3774,7 +4386,7 @@ func (x *ListCertificatesResponse) String() string {
 func (*ListCertificatesResponse) ProtoMessage() {}
 
 func (x *ListCertificatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[51]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3787,7 +4399,7 @@ func (x *ListCertificatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesResponse.ProtoReflect.Descriptor instead.
 func (*ListCertificatesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{51}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ListCertificatesResponse) GetCertificates() []*CertificateStatus {
@@ -3806,7 +4418,7 @@ type RenewCertificateRequest struct {
 
 func (x *RenewCertificateRequest) Reset() {
 	*x = RenewCertificateRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[52]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3818,7 +4430,7 @@ func (x *RenewCertificateRequest) String() string {
 func (*RenewCertificateRequest) ProtoMessage() {}
 
 func (x *RenewCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[52]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3831,7 +4443,7 @@ func (x *RenewCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCertificateRequest.ProtoReflect.Descriptor instead.
 func (*RenewCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{52}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RenewCertificateRequest) GetName() string {
@@ -3849,7 +4461,7 @@ type RenewCertificateResponse struct {
 
 func (x *RenewCertificateResponse) Reset() {
 	*x = RenewCertificateResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[53]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3861,7 +4473,7 @@ func (x *RenewCertificateResponse) String() string {
 func (*RenewCertificateResponse) ProtoMessage() {}
 
 func (x *RenewCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[53]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3874,7 +4486,7 @@ func (x *RenewCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCertificateResponse.ProtoReflect.Descriptor instead.
 func (*RenewCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{53}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{58}
 }
 
 // SteeringStatus is whether packets that come to the wrong node are handed on.
@@ -3890,7 +4502,7 @@ type SteeringStatus struct {
 
 func (x *SteeringStatus) Reset() {
 	*x = SteeringStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[54]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3902,7 +4514,7 @@ func (x *SteeringStatus) String() string {
 func (*SteeringStatus) ProtoMessage() {}
 
 func (x *SteeringStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[54]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3915,7 +4527,7 @@ func (x *SteeringStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteeringStatus.ProtoReflect.Descriptor instead.
 func (*SteeringStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{54}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SteeringStatus) GetOn() bool {
@@ -3959,7 +4571,7 @@ type SteeringNode struct {
 
 func (x *SteeringNode) Reset() {
 	*x = SteeringNode{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3971,7 +4583,7 @@ func (x *SteeringNode) String() string {
 func (*SteeringNode) ProtoMessage() {}
 
 func (x *SteeringNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3984,7 +4596,7 @@ func (x *SteeringNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteeringNode.ProtoReflect.Descriptor instead.
 func (*SteeringNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{55}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SteeringNode) GetName() string {
@@ -4033,7 +4645,7 @@ type Reason struct {
 
 func (x *Reason) Reset() {
 	*x = Reason{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4045,7 +4657,7 @@ func (x *Reason) String() string {
 func (*Reason) ProtoMessage() {}
 
 func (x *Reason) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4058,7 +4670,7 @@ func (x *Reason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reason.ProtoReflect.Descriptor instead.
 func (*Reason) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{56}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Reason) GetCode() string {
@@ -4097,7 +4709,7 @@ type VIPStatus struct {
 
 func (x *VIPStatus) Reset() {
 	*x = VIPStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4109,7 +4721,7 @@ func (x *VIPStatus) String() string {
 func (*VIPStatus) ProtoMessage() {}
 
 func (x *VIPStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4122,7 +4734,7 @@ func (x *VIPStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VIPStatus.ProtoReflect.Descriptor instead.
 func (*VIPStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{57}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *VIPStatus) GetName() string {
@@ -4194,7 +4806,7 @@ type ARPStatus struct {
 
 func (x *ARPStatus) Reset() {
 	*x = ARPStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4206,7 +4818,7 @@ func (x *ARPStatus) String() string {
 func (*ARPStatus) ProtoMessage() {}
 
 func (x *ARPStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4219,7 +4831,7 @@ func (x *ARPStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ARPStatus.ProtoReflect.Descriptor instead.
 func (*ARPStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{58}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ARPStatus) GetHeld() bool {
@@ -4298,7 +4910,7 @@ type ARPAddress struct {
 
 func (x *ARPAddress) Reset() {
 	*x = ARPAddress{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4310,7 +4922,7 @@ func (x *ARPAddress) String() string {
 func (*ARPAddress) ProtoMessage() {}
 
 func (x *ARPAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4323,7 +4935,7 @@ func (x *ARPAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ARPAddress.ProtoReflect.Descriptor instead.
 func (*ARPAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{59}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ARPAddress) GetAddress() string {
@@ -4371,7 +4983,7 @@ type SessionStatus struct {
 
 func (x *SessionStatus) Reset() {
 	*x = SessionStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4383,7 +4995,7 @@ func (x *SessionStatus) String() string {
 func (*SessionStatus) ProtoMessage() {}
 
 func (x *SessionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4396,7 +5008,7 @@ func (x *SessionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStatus.ProtoReflect.Descriptor instead.
 func (*SessionStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{60}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SessionStatus) GetNeighbor() string {
@@ -4481,7 +5093,7 @@ type BFDStatus struct {
 
 func (x *BFDStatus) Reset() {
 	*x = BFDStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4493,7 +5105,7 @@ func (x *BFDStatus) String() string {
 func (*BFDStatus) ProtoMessage() {}
 
 func (x *BFDStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4506,7 +5118,7 @@ func (x *BFDStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BFDStatus.ProtoReflect.Descriptor instead.
 func (*BFDStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{61}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *BFDStatus) GetState() string {
@@ -4611,7 +5223,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4623,7 +5235,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4636,7 +5248,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{62}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Announcement) GetVip() string {
@@ -4741,7 +5353,7 @@ type RoutingRequest struct {
 
 func (x *RoutingRequest) Reset() {
 	*x = RoutingRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4753,7 +5365,7 @@ func (x *RoutingRequest) String() string {
 func (*RoutingRequest) ProtoMessage() {}
 
 func (x *RoutingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4766,7 +5378,7 @@ func (x *RoutingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutingRequest.ProtoReflect.Descriptor instead.
 func (*RoutingRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{63}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RoutingRequest) GetNode() string {
@@ -4821,7 +5433,7 @@ type RoutingResponse struct {
 
 func (x *RoutingResponse) Reset() {
 	*x = RoutingResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4833,7 +5445,7 @@ func (x *RoutingResponse) String() string {
 func (*RoutingResponse) ProtoMessage() {}
 
 func (x *RoutingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4846,7 +5458,7 @@ func (x *RoutingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutingResponse.ProtoReflect.Descriptor instead.
 func (*RoutingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{64}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RoutingResponse) GetNodes() []*NodeRoutingResponse {
@@ -4877,7 +5489,7 @@ type NodeRoutingResponse struct {
 
 func (x *NodeRoutingResponse) Reset() {
 	*x = NodeRoutingResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4889,7 +5501,7 @@ func (x *NodeRoutingResponse) String() string {
 func (*NodeRoutingResponse) ProtoMessage() {}
 
 func (x *NodeRoutingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4902,7 +5514,7 @@ func (x *NodeRoutingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRoutingResponse.ProtoReflect.Descriptor instead.
 func (*NodeRoutingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{65}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *NodeRoutingResponse) GetNode() string {
@@ -4953,7 +5565,7 @@ type BriefRouting struct {
 
 func (x *BriefRouting) Reset() {
 	*x = BriefRouting{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4965,7 +5577,7 @@ func (x *BriefRouting) String() string {
 func (*BriefRouting) ProtoMessage() {}
 
 func (x *BriefRouting) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4978,7 +5590,7 @@ func (x *BriefRouting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BriefRouting.ProtoReflect.Descriptor instead.
 func (*BriefRouting) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{66}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *BriefRouting) GetNeighbors() []string {
@@ -5011,7 +5623,7 @@ type Reasons struct {
 
 func (x *Reasons) Reset() {
 	*x = Reasons{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5023,7 +5635,7 @@ func (x *Reasons) String() string {
 func (*Reasons) ProtoMessage() {}
 
 func (x *Reasons) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5036,7 +5648,7 @@ func (x *Reasons) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reasons.ProtoReflect.Descriptor instead.
 func (*Reasons) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{67}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Reasons) GetReasons() []*Reason {
@@ -5060,7 +5672,7 @@ type AddressRoutes struct {
 
 func (x *AddressRoutes) Reset() {
 	*x = AddressRoutes{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5072,7 +5684,7 @@ func (x *AddressRoutes) String() string {
 func (*AddressRoutes) ProtoMessage() {}
 
 func (x *AddressRoutes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5085,7 +5697,7 @@ func (x *AddressRoutes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressRoutes.ProtoReflect.Descriptor instead.
 func (*AddressRoutes) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{68}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *AddressRoutes) GetVip() string {
@@ -5142,7 +5754,7 @@ type ListenerStatus struct {
 
 func (x *ListenerStatus) Reset() {
 	*x = ListenerStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5154,7 +5766,7 @@ func (x *ListenerStatus) String() string {
 func (*ListenerStatus) ProtoMessage() {}
 
 func (x *ListenerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5167,7 +5779,7 @@ func (x *ListenerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenerStatus.ProtoReflect.Descriptor instead.
 func (*ListenerStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{69}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ListenerStatus) GetName() string {
@@ -5258,7 +5870,7 @@ type PoolStatus struct {
 
 func (x *PoolStatus) Reset() {
 	*x = PoolStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5270,7 +5882,7 @@ func (x *PoolStatus) String() string {
 func (*PoolStatus) ProtoMessage() {}
 
 func (x *PoolStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5283,7 +5895,7 @@ func (x *PoolStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolStatus.ProtoReflect.Descriptor instead.
 func (*PoolStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{70}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *PoolStatus) GetName() string {
@@ -5336,7 +5948,7 @@ type ServerStatus struct {
 
 func (x *ServerStatus) Reset() {
 	*x = ServerStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5348,7 +5960,7 @@ func (x *ServerStatus) String() string {
 func (*ServerStatus) ProtoMessage() {}
 
 func (x *ServerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5361,7 +5973,7 @@ func (x *ServerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerStatus.ProtoReflect.Descriptor instead.
 func (*ServerStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{71}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ServerStatus) GetName() string {
@@ -5511,7 +6123,7 @@ type ServerAddress struct {
 
 func (x *ServerAddress) Reset() {
 	*x = ServerAddress{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5523,7 +6135,7 @@ func (x *ServerAddress) String() string {
 func (*ServerAddress) ProtoMessage() {}
 
 func (x *ServerAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5536,7 +6148,7 @@ func (x *ServerAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerAddress.ProtoReflect.Descriptor instead.
 func (*ServerAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{72}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ServerAddress) GetAddress() string {
@@ -5590,7 +6202,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5602,7 +6214,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5615,7 +6227,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{73}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ExplainRequest) GetVip() string {
@@ -5634,7 +6246,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5646,7 +6258,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5659,7 +6271,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{74}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ExplainResponse) GetNodes() []*NodeExplanation {
@@ -5684,7 +6296,7 @@ type NodeExplanation struct {
 
 func (x *NodeExplanation) Reset() {
 	*x = NodeExplanation{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5696,7 +6308,7 @@ func (x *NodeExplanation) String() string {
 func (*NodeExplanation) ProtoMessage() {}
 
 func (x *NodeExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5709,7 +6321,7 @@ func (x *NodeExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeExplanation.ProtoReflect.Descriptor instead.
 func (*NodeExplanation) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{75}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *NodeExplanation) GetNode() string {
@@ -5787,7 +6399,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5799,7 +6411,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5812,7 +6424,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{76}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Member) GetName() string {
@@ -5943,7 +6555,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5955,7 +6567,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5968,7 +6580,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{77}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *MembersRequest) GetProblems() bool {
@@ -5987,7 +6599,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5999,7 +6611,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6012,7 +6624,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{78}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -6031,7 +6643,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6043,7 +6655,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6056,7 +6668,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{79}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *CreateTokenRequest) GetTtl() *durationpb.Duration {
@@ -6077,7 +6689,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6089,7 +6701,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6102,7 +6714,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{80}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -6139,7 +6751,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6151,7 +6763,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6164,7 +6776,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{81}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RemoveMemberRequest) GetName() string {
@@ -6200,7 +6812,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6212,7 +6824,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6225,7 +6837,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{82}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RemoveMemberResponse) GetPending() string {
@@ -6250,7 +6862,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6262,7 +6874,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6275,7 +6887,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{83}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{88}
 }
 
 type ListOperatorsResponse struct {
@@ -6288,7 +6900,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6300,7 +6912,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6313,7 +6925,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{84}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ListOperatorsResponse) GetCertificates() []*OperatorCertificate {
@@ -6345,7 +6957,7 @@ type OperatorCertificate struct {
 
 func (x *OperatorCertificate) Reset() {
 	*x = OperatorCertificate{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6357,7 +6969,7 @@ func (x *OperatorCertificate) String() string {
 func (*OperatorCertificate) ProtoMessage() {}
 
 func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6370,7 +6982,7 @@ func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCertificate.ProtoReflect.Descriptor instead.
 func (*OperatorCertificate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{85}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *OperatorCertificate) GetSerial() string {
@@ -6425,7 +7037,7 @@ type RevokeOperatorRequest struct {
 
 func (x *RevokeOperatorRequest) Reset() {
 	*x = RevokeOperatorRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6437,7 +7049,7 @@ func (x *RevokeOperatorRequest) String() string {
 func (*RevokeOperatorRequest) ProtoMessage() {}
 
 func (x *RevokeOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6450,7 +7062,7 @@ func (x *RevokeOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeOperatorRequest.ProtoReflect.Descriptor instead.
 func (*RevokeOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{86}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RevokeOperatorRequest) GetName() string {
@@ -6475,7 +7087,7 @@ type RevokeOperatorResponse struct {
 
 func (x *RevokeOperatorResponse) Reset() {
 	*x = RevokeOperatorResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6487,7 +7099,7 @@ func (x *RevokeOperatorResponse) String() string {
 func (*RevokeOperatorResponse) ProtoMessage() {}
 
 func (x *RevokeOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6500,7 +7112,7 @@ func (x *RevokeOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeOperatorResponse.ProtoReflect.Descriptor instead.
 func (*RevokeOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{87}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{92}
 }
 
 type RotateRequest struct {
@@ -6514,7 +7126,7 @@ type RotateRequest struct {
 
 func (x *RotateRequest) Reset() {
 	*x = RotateRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6526,7 +7138,7 @@ func (x *RotateRequest) String() string {
 func (*RotateRequest) ProtoMessage() {}
 
 func (x *RotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6539,7 +7151,7 @@ func (x *RotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRequest.ProtoReflect.Descriptor instead.
 func (*RotateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{88}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RotateRequest) GetSecret() string {
@@ -6577,7 +7189,7 @@ type RotateResponse struct {
 
 func (x *RotateResponse) Reset() {
 	*x = RotateResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6589,7 +7201,7 @@ func (x *RotateResponse) String() string {
 func (*RotateResponse) ProtoMessage() {}
 
 func (x *RotateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6602,7 +7214,7 @@ func (x *RotateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateResponse.ProtoReflect.Descriptor instead.
 func (*RotateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{89}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *RotateResponse) GetId() string {
@@ -6651,7 +7263,7 @@ type RotationMember struct {
 
 func (x *RotationMember) Reset() {
 	*x = RotationMember{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6663,7 +7275,7 @@ func (x *RotationMember) String() string {
 func (*RotationMember) ProtoMessage() {}
 
 func (x *RotationMember) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6676,7 +7288,7 @@ func (x *RotationMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotationMember.ProtoReflect.Descriptor instead.
 func (*RotationMember) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{90}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *RotationMember) GetName() string {
@@ -6712,7 +7324,7 @@ type CreateAPITokenRequest struct {
 
 func (x *CreateAPITokenRequest) Reset() {
 	*x = CreateAPITokenRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6724,7 +7336,7 @@ func (x *CreateAPITokenRequest) String() string {
 func (*CreateAPITokenRequest) ProtoMessage() {}
 
 func (x *CreateAPITokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6737,7 +7349,7 @@ func (x *CreateAPITokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAPITokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateAPITokenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{91}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *CreateAPITokenRequest) GetRole() string {
@@ -6778,7 +7390,7 @@ type CreateAPITokenResponse struct {
 
 func (x *CreateAPITokenResponse) Reset() {
 	*x = CreateAPITokenResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6790,7 +7402,7 @@ func (x *CreateAPITokenResponse) String() string {
 func (*CreateAPITokenResponse) ProtoMessage() {}
 
 func (x *CreateAPITokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6803,7 +7415,7 @@ func (x *CreateAPITokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAPITokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateAPITokenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{92}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *CreateAPITokenResponse) GetToken() string {
@@ -6828,7 +7440,7 @@ type ListAPITokensRequest struct {
 
 func (x *ListAPITokensRequest) Reset() {
 	*x = ListAPITokensRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6840,7 +7452,7 @@ func (x *ListAPITokensRequest) String() string {
 func (*ListAPITokensRequest) ProtoMessage() {}
 
 func (x *ListAPITokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6853,7 +7465,7 @@ func (x *ListAPITokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAPITokensRequest.ProtoReflect.Descriptor instead.
 func (*ListAPITokensRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{93}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{98}
 }
 
 type ListAPITokensResponse struct {
@@ -6865,7 +7477,7 @@ type ListAPITokensResponse struct {
 
 func (x *ListAPITokensResponse) Reset() {
 	*x = ListAPITokensResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6877,7 +7489,7 @@ func (x *ListAPITokensResponse) String() string {
 func (*ListAPITokensResponse) ProtoMessage() {}
 
 func (x *ListAPITokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6890,7 +7502,7 @@ func (x *ListAPITokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAPITokensResponse.ProtoReflect.Descriptor instead.
 func (*ListAPITokensResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{94}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ListAPITokensResponse) GetTokens() []*APIToken {
@@ -6918,7 +7530,7 @@ type APIToken struct {
 
 func (x *APIToken) Reset() {
 	*x = APIToken{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6930,7 +7542,7 @@ func (x *APIToken) String() string {
 func (*APIToken) ProtoMessage() {}
 
 func (x *APIToken) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6943,7 +7555,7 @@ func (x *APIToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use APIToken.ProtoReflect.Descriptor instead.
 func (*APIToken) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{95}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *APIToken) GetName() string {
@@ -7018,7 +7630,7 @@ type RevokeAPITokenRequest struct {
 
 func (x *RevokeAPITokenRequest) Reset() {
 	*x = RevokeAPITokenRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7030,7 +7642,7 @@ func (x *RevokeAPITokenRequest) String() string {
 func (*RevokeAPITokenRequest) ProtoMessage() {}
 
 func (x *RevokeAPITokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7043,7 +7655,7 @@ func (x *RevokeAPITokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeAPITokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeAPITokenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{96}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RevokeAPITokenRequest) GetName() string {
@@ -7061,7 +7673,7 @@ type RevokeAPITokenResponse struct {
 
 func (x *RevokeAPITokenResponse) Reset() {
 	*x = RevokeAPITokenResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7073,7 +7685,7 @@ func (x *RevokeAPITokenResponse) String() string {
 func (*RevokeAPITokenResponse) ProtoMessage() {}
 
 func (x *RevokeAPITokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7086,7 +7698,7 @@ func (x *RevokeAPITokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeAPITokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeAPITokenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{97}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{102}
 }
 
 type DrainRequest struct {
@@ -7101,7 +7713,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7113,7 +7725,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7126,7 +7738,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{98}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *DrainRequest) GetDeadline() *durationpb.Duration {
@@ -7172,7 +7784,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7184,7 +7796,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7197,7 +7809,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{99}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *DrainResponse) GetFinished() int32 {
@@ -7260,7 +7872,7 @@ type ExplainRemovalRequest struct {
 
 func (x *ExplainRemovalRequest) Reset() {
 	*x = ExplainRemovalRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7272,7 +7884,7 @@ func (x *ExplainRemovalRequest) String() string {
 func (*ExplainRemovalRequest) ProtoMessage() {}
 
 func (x *ExplainRemovalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7285,7 +7897,7 @@ func (x *ExplainRemovalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRemovalRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRemovalRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{100}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ExplainRemovalRequest) GetNode() string {
@@ -7315,7 +7927,7 @@ type ExplainRemovalResponse struct {
 
 func (x *ExplainRemovalResponse) Reset() {
 	*x = ExplainRemovalResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7327,7 +7939,7 @@ func (x *ExplainRemovalResponse) String() string {
 func (*ExplainRemovalResponse) ProtoMessage() {}
 
 func (x *ExplainRemovalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7340,7 +7952,7 @@ func (x *ExplainRemovalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRemovalResponse.ProtoReflect.Descriptor instead.
 func (*ExplainRemovalResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{101}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ExplainRemovalResponse) GetOutage() *Outage {
@@ -7374,7 +7986,7 @@ type UndrainRequest struct {
 
 func (x *UndrainRequest) Reset() {
 	*x = UndrainRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7386,7 +7998,7 @@ func (x *UndrainRequest) String() string {
 func (*UndrainRequest) ProtoMessage() {}
 
 func (x *UndrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7399,7 +8011,7 @@ func (x *UndrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndrainRequest.ProtoReflect.Descriptor instead.
 func (*UndrainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{102}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *UndrainRequest) GetOnlyTemporary() bool {
@@ -7424,7 +8036,7 @@ type UndrainResponse struct {
 
 func (x *UndrainResponse) Reset() {
 	*x = UndrainResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7436,7 +8048,7 @@ func (x *UndrainResponse) String() string {
 func (*UndrainResponse) ProtoMessage() {}
 
 func (x *UndrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7449,7 +8061,7 @@ func (x *UndrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndrainResponse.ProtoReflect.Descriptor instead.
 func (*UndrainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{103}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{108}
 }
 
 type RegisterRequest struct {
@@ -7463,7 +8075,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7475,7 +8087,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7488,7 +8100,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{104}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *RegisterRequest) GetName() string {
@@ -7520,7 +8132,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7532,7 +8144,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7545,7 +8157,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{105}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{110}
 }
 
 type ListServersRequest struct {
@@ -7562,7 +8174,7 @@ type ListServersRequest struct {
 
 func (x *ListServersRequest) Reset() {
 	*x = ListServersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7574,7 +8186,7 @@ func (x *ListServersRequest) String() string {
 func (*ListServersRequest) ProtoMessage() {}
 
 func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7587,7 +8199,7 @@ func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersRequest.ProtoReflect.Descriptor instead.
 func (*ListServersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{106}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ListServersRequest) GetPool() string {
@@ -7630,7 +8242,7 @@ type ListServersResponse struct {
 
 func (x *ListServersResponse) Reset() {
 	*x = ListServersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7642,7 +8254,7 @@ func (x *ListServersResponse) String() string {
 func (*ListServersResponse) ProtoMessage() {}
 
 func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7655,7 +8267,7 @@ func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersResponse.ProtoReflect.Descriptor instead.
 func (*ListServersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{107}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ListServersResponse) GetServers() []*Server {
@@ -7706,7 +8318,7 @@ type Server struct {
 
 func (x *Server) Reset() {
 	*x = Server{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7718,7 +8330,7 @@ func (x *Server) String() string {
 func (*Server) ProtoMessage() {}
 
 func (x *Server) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7731,7 +8343,7 @@ func (x *Server) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Server.ProtoReflect.Descriptor instead.
 func (*Server) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{108}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Server) GetId() string {
@@ -7822,7 +8434,7 @@ type ServerOnNode struct {
 
 func (x *ServerOnNode) Reset() {
 	*x = ServerOnNode{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7834,7 +8446,7 @@ func (x *ServerOnNode) String() string {
 func (*ServerOnNode) ProtoMessage() {}
 
 func (x *ServerOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7847,7 +8459,7 @@ func (x *ServerOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerOnNode.ProtoReflect.Descriptor instead.
 func (*ServerOnNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{109}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ServerOnNode) GetNode() string {
@@ -7874,7 +8486,7 @@ type Unasked struct {
 
 func (x *Unasked) Reset() {
 	*x = Unasked{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7886,7 +8498,7 @@ func (x *Unasked) String() string {
 func (*Unasked) ProtoMessage() {}
 
 func (x *Unasked) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7899,7 +8511,7 @@ func (x *Unasked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unasked.ProtoReflect.Descriptor instead.
 func (*Unasked) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{110}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Unasked) GetNode() string {
@@ -7934,7 +8546,7 @@ type OperateServersRequest struct {
 
 func (x *OperateServersRequest) Reset() {
 	*x = OperateServersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7946,7 +8558,7 @@ func (x *OperateServersRequest) String() string {
 func (*OperateServersRequest) ProtoMessage() {}
 
 func (x *OperateServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7959,7 +8571,7 @@ func (x *OperateServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperateServersRequest.ProtoReflect.Descriptor instead.
 func (*OperateServersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{111}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *OperateServersRequest) GetServers() []string {
@@ -8046,7 +8658,7 @@ type OperateServersResponse struct {
 
 func (x *OperateServersResponse) Reset() {
 	*x = OperateServersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8058,7 +8670,7 @@ func (x *OperateServersResponse) String() string {
 func (*OperateServersResponse) ProtoMessage() {}
 
 func (x *OperateServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8071,7 +8683,7 @@ func (x *OperateServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperateServersResponse.ProtoReflect.Descriptor instead.
 func (*OperateServersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{112}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *OperateServersResponse) GetRevision() uint64 {
@@ -8127,7 +8739,7 @@ type UnhealthyServer struct {
 
 func (x *UnhealthyServer) Reset() {
 	*x = UnhealthyServer{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8139,7 +8751,7 @@ func (x *UnhealthyServer) String() string {
 func (*UnhealthyServer) ProtoMessage() {}
 
 func (x *UnhealthyServer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8152,7 +8764,7 @@ func (x *UnhealthyServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnhealthyServer.ProtoReflect.Descriptor instead.
 func (*UnhealthyServer) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{113}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *UnhealthyServer) GetServer() string {
@@ -8185,7 +8797,7 @@ type WaitAppliedRequest struct {
 
 func (x *WaitAppliedRequest) Reset() {
 	*x = WaitAppliedRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8197,7 +8809,7 @@ func (x *WaitAppliedRequest) String() string {
 func (*WaitAppliedRequest) ProtoMessage() {}
 
 func (x *WaitAppliedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8210,7 +8822,7 @@ func (x *WaitAppliedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitAppliedRequest.ProtoReflect.Descriptor instead.
 func (*WaitAppliedRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{114}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *WaitAppliedRequest) GetRevision() uint64 {
@@ -8230,7 +8842,7 @@ type WaitAppliedResponse struct {
 
 func (x *WaitAppliedResponse) Reset() {
 	*x = WaitAppliedResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8242,7 +8854,7 @@ func (x *WaitAppliedResponse) String() string {
 func (*WaitAppliedResponse) ProtoMessage() {}
 
 func (x *WaitAppliedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8255,7 +8867,7 @@ func (x *WaitAppliedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitAppliedResponse.ProtoReflect.Descriptor instead.
 func (*WaitAppliedResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{115}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *WaitAppliedResponse) GetApplyError() string {
@@ -8281,7 +8893,7 @@ type SubmitRequest struct {
 
 func (x *SubmitRequest) Reset() {
 	*x = SubmitRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8293,7 +8905,7 @@ func (x *SubmitRequest) String() string {
 func (*SubmitRequest) ProtoMessage() {}
 
 func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8306,7 +8918,7 @@ func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitRequest.ProtoReflect.Descriptor instead.
 func (*SubmitRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{116}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *SubmitRequest) GetCommand() []byte {
@@ -8326,7 +8938,7 @@ type SubmitResponse struct {
 
 func (x *SubmitResponse) Reset() {
 	*x = SubmitResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8338,7 +8950,7 @@ func (x *SubmitResponse) String() string {
 func (*SubmitResponse) ProtoMessage() {}
 
 func (x *SubmitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8351,7 +8963,7 @@ func (x *SubmitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitResponse.ProtoReflect.Descriptor instead.
 func (*SubmitResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{117}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *SubmitResponse) GetIndex() uint64 {
@@ -8376,7 +8988,7 @@ type BuildRequest struct {
 
 func (x *BuildRequest) Reset() {
 	*x = BuildRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8388,7 +9000,7 @@ func (x *BuildRequest) String() string {
 func (*BuildRequest) ProtoMessage() {}
 
 func (x *BuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8401,7 +9013,7 @@ func (x *BuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildRequest.ProtoReflect.Descriptor instead.
 func (*BuildRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{118}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{123}
 }
 
 type BuildResponse struct {
@@ -8413,7 +9025,7 @@ type BuildResponse struct {
 
 func (x *BuildResponse) Reset() {
 	*x = BuildResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8425,7 +9037,7 @@ func (x *BuildResponse) String() string {
 func (*BuildResponse) ProtoMessage() {}
 
 func (x *BuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8438,7 +9050,7 @@ func (x *BuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildResponse.ProtoReflect.Descriptor instead.
 func (*BuildResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{119}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *BuildResponse) GetReads() []string {
@@ -8458,7 +9070,7 @@ type StandingRequest struct {
 
 func (x *StandingRequest) Reset() {
 	*x = StandingRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8470,7 +9082,7 @@ func (x *StandingRequest) String() string {
 func (*StandingRequest) ProtoMessage() {}
 
 func (x *StandingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8483,7 +9095,7 @@ func (x *StandingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingRequest.ProtoReflect.Descriptor instead.
 func (*StandingRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{120}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *StandingRequest) GetTerm() uint64 {
@@ -8513,7 +9125,7 @@ type StandingResponse struct {
 
 func (x *StandingResponse) Reset() {
 	*x = StandingResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8525,7 +9137,7 @@ func (x *StandingResponse) String() string {
 func (*StandingResponse) ProtoMessage() {}
 
 func (x *StandingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8538,7 +9150,7 @@ func (x *StandingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingResponse.ProtoReflect.Descriptor instead.
 func (*StandingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{121}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *StandingResponse) GetLeftBehind() bool {
@@ -8572,7 +9184,7 @@ type KnownCertificates struct {
 
 func (x *KnownCertificates) Reset() {
 	*x = KnownCertificates{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8584,7 +9196,7 @@ func (x *KnownCertificates) String() string {
 func (*KnownCertificates) ProtoMessage() {}
 
 func (x *KnownCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8597,7 +9209,7 @@ func (x *KnownCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownCertificates.ProtoReflect.Descriptor instead.
 func (*KnownCertificates) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{122}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *KnownCertificates) GetNodes() map[string]string {
@@ -8622,7 +9234,7 @@ type ShareCertificatesRequest struct {
 
 func (x *ShareCertificatesRequest) Reset() {
 	*x = ShareCertificatesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8634,7 +9246,7 @@ func (x *ShareCertificatesRequest) String() string {
 func (*ShareCertificatesRequest) ProtoMessage() {}
 
 func (x *ShareCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8647,7 +9259,7 @@ func (x *ShareCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ShareCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{123}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{128}
 }
 
 type ShareCertificatesResponse struct {
@@ -8658,7 +9270,7 @@ type ShareCertificatesResponse struct {
 
 func (x *ShareCertificatesResponse) Reset() {
 	*x = ShareCertificatesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8670,7 +9282,7 @@ func (x *ShareCertificatesResponse) String() string {
 func (*ShareCertificatesResponse) ProtoMessage() {}
 
 func (x *ShareCertificatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8683,7 +9295,7 @@ func (x *ShareCertificatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareCertificatesResponse.ProtoReflect.Descriptor instead.
 func (*ShareCertificatesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{124}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{129}
 }
 
 type VouchRequest struct {
@@ -8697,7 +9309,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8709,7 +9321,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8722,7 +9334,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{125}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *VouchRequest) GetName() string {
@@ -8755,7 +9367,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8767,7 +9379,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8780,7 +9392,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{126}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *VouchResponse) GetMember() bool {
@@ -8801,7 +9413,7 @@ type ExpelRequest struct {
 
 func (x *ExpelRequest) Reset() {
 	*x = ExpelRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8813,7 +9425,7 @@ func (x *ExpelRequest) String() string {
 func (*ExpelRequest) ProtoMessage() {}
 
 func (x *ExpelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8826,7 +9438,7 @@ func (x *ExpelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpelRequest.ProtoReflect.Descriptor instead.
 func (*ExpelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{127}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ExpelRequest) GetName() string {
@@ -8859,7 +9471,7 @@ type ExpelResponse struct {
 
 func (x *ExpelResponse) Reset() {
 	*x = ExpelResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8871,7 +9483,7 @@ func (x *ExpelResponse) String() string {
 func (*ExpelResponse) ProtoMessage() {}
 
 func (x *ExpelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8884,7 +9496,7 @@ func (x *ExpelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpelResponse.ProtoReflect.Descriptor instead.
 func (*ExpelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{128}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ExpelResponse) GetVoteOnly() bool {
@@ -8908,7 +9520,7 @@ type DrillFault struct {
 
 func (x *DrillFault) Reset() {
 	*x = DrillFault{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8920,7 +9532,7 @@ func (x *DrillFault) String() string {
 func (*DrillFault) ProtoMessage() {}
 
 func (x *DrillFault) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8933,7 +9545,7 @@ func (x *DrillFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillFault.ProtoReflect.Descriptor instead.
 func (*DrillFault) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{129}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *DrillFault) GetKind() string {
@@ -8988,7 +9600,7 @@ type BeginDrillRequest struct {
 
 func (x *BeginDrillRequest) Reset() {
 	*x = BeginDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9000,7 +9612,7 @@ func (x *BeginDrillRequest) String() string {
 func (*BeginDrillRequest) ProtoMessage() {}
 
 func (x *BeginDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9013,7 +9625,7 @@ func (x *BeginDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginDrillRequest.ProtoReflect.Descriptor instead.
 func (*BeginDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{130}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *BeginDrillRequest) GetDrill() string {
@@ -9090,7 +9702,7 @@ type BeginDrillResponse struct {
 
 func (x *BeginDrillResponse) Reset() {
 	*x = BeginDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9102,7 +9714,7 @@ func (x *BeginDrillResponse) String() string {
 func (*BeginDrillResponse) ProtoMessage() {}
 
 func (x *BeginDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9115,7 +9727,7 @@ func (x *BeginDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginDrillResponse.ProtoReflect.Descriptor instead.
 func (*BeginDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{131}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *BeginDrillResponse) GetId() string {
@@ -9154,7 +9766,7 @@ type Guard struct {
 
 func (x *Guard) Reset() {
 	*x = Guard{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9166,7 +9778,7 @@ func (x *Guard) String() string {
 func (*Guard) ProtoMessage() {}
 
 func (x *Guard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9179,7 +9791,7 @@ func (x *Guard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guard.ProtoReflect.Descriptor instead.
 func (*Guard) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{132}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *Guard) GetCode() string {
@@ -9234,7 +9846,7 @@ type RenewDrillRequest struct {
 
 func (x *RenewDrillRequest) Reset() {
 	*x = RenewDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9246,7 +9858,7 @@ func (x *RenewDrillRequest) String() string {
 func (*RenewDrillRequest) ProtoMessage() {}
 
 func (x *RenewDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9259,7 +9871,7 @@ func (x *RenewDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDrillRequest.ProtoReflect.Descriptor instead.
 func (*RenewDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{133}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *RenewDrillRequest) GetId() string {
@@ -9285,7 +9897,7 @@ type RenewDrillResponse struct {
 
 func (x *RenewDrillResponse) Reset() {
 	*x = RenewDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9297,7 +9909,7 @@ func (x *RenewDrillResponse) String() string {
 func (*RenewDrillResponse) ProtoMessage() {}
 
 func (x *RenewDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9310,7 +9922,7 @@ func (x *RenewDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDrillResponse.ProtoReflect.Descriptor instead.
 func (*RenewDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{134}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *RenewDrillResponse) GetExpires() *timestamppb.Timestamp {
@@ -9329,7 +9941,7 @@ type EndDrillRequest struct {
 
 func (x *EndDrillRequest) Reset() {
 	*x = EndDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9341,7 +9953,7 @@ func (x *EndDrillRequest) String() string {
 func (*EndDrillRequest) ProtoMessage() {}
 
 func (x *EndDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9354,7 +9966,7 @@ func (x *EndDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndDrillRequest.ProtoReflect.Descriptor instead.
 func (*EndDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{135}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *EndDrillRequest) GetId() string {
@@ -9377,7 +9989,7 @@ type EndDrillResponse struct {
 
 func (x *EndDrillResponse) Reset() {
 	*x = EndDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9389,7 +10001,7 @@ func (x *EndDrillResponse) String() string {
 func (*EndDrillResponse) ProtoMessage() {}
 
 func (x *EndDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9402,7 +10014,7 @@ func (x *EndDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndDrillResponse.ProtoReflect.Descriptor instead.
 func (*EndDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{136}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *EndDrillResponse) GetDrill() string {
@@ -9451,7 +10063,7 @@ type InjectFaultRequest struct {
 
 func (x *InjectFaultRequest) Reset() {
 	*x = InjectFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9463,7 +10075,7 @@ func (x *InjectFaultRequest) String() string {
 func (*InjectFaultRequest) ProtoMessage() {}
 
 func (x *InjectFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9476,7 +10088,7 @@ func (x *InjectFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InjectFaultRequest.ProtoReflect.Descriptor instead.
 func (*InjectFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{137}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *InjectFaultRequest) GetDrill() string {
@@ -9511,7 +10123,7 @@ type RenewFaultRequest struct {
 
 func (x *RenewFaultRequest) Reset() {
 	*x = RenewFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9523,7 +10135,7 @@ func (x *RenewFaultRequest) String() string {
 func (*RenewFaultRequest) ProtoMessage() {}
 
 func (x *RenewFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9536,7 +10148,7 @@ func (x *RenewFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewFaultRequest.ProtoReflect.Descriptor instead.
 func (*RenewFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{138}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *RenewFaultRequest) GetDrill() string {
@@ -9570,7 +10182,7 @@ type RevertFaultRequest struct {
 
 func (x *RevertFaultRequest) Reset() {
 	*x = RevertFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9582,7 +10194,7 @@ func (x *RevertFaultRequest) String() string {
 func (*RevertFaultRequest) ProtoMessage() {}
 
 func (x *RevertFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9595,7 +10207,7 @@ func (x *RevertFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertFaultRequest.ProtoReflect.Descriptor instead.
 func (*RevertFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{139}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *RevertFaultRequest) GetDrill() string {
@@ -9621,7 +10233,7 @@ type ListFaultsRequest struct {
 
 func (x *ListFaultsRequest) Reset() {
 	*x = ListFaultsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9633,7 +10245,7 @@ func (x *ListFaultsRequest) String() string {
 func (*ListFaultsRequest) ProtoMessage() {}
 
 func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9646,7 +10258,7 @@ func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{140}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ListFaultsRequest) GetNode() string {
@@ -9670,7 +10282,7 @@ type ListFaultsResponse struct {
 
 func (x *ListFaultsResponse) Reset() {
 	*x = ListFaultsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9682,7 +10294,7 @@ func (x *ListFaultsResponse) String() string {
 func (*ListFaultsResponse) ProtoMessage() {}
 
 func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9695,7 +10307,7 @@ func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{141}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ListFaultsResponse) GetFaults() []*FaultStatus {
@@ -9763,7 +10375,7 @@ type FaultStatus struct {
 
 func (x *FaultStatus) Reset() {
 	*x = FaultStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9775,7 +10387,7 @@ func (x *FaultStatus) String() string {
 func (*FaultStatus) ProtoMessage() {}
 
 func (x *FaultStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9788,7 +10400,7 @@ func (x *FaultStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FaultStatus.ProtoReflect.Descriptor instead.
 func (*FaultStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{142}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *FaultStatus) GetNode() string {
@@ -9903,7 +10515,7 @@ type NodeFaultRequest struct {
 
 func (x *NodeFaultRequest) Reset() {
 	*x = NodeFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9915,7 +10527,7 @@ func (x *NodeFaultRequest) String() string {
 func (*NodeFaultRequest) ProtoMessage() {}
 
 func (x *NodeFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9928,7 +10540,7 @@ func (x *NodeFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFaultRequest.ProtoReflect.Descriptor instead.
 func (*NodeFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{143}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *NodeFaultRequest) GetInject() *InjectFaultRequest {
@@ -9979,7 +10591,7 @@ type DenyRequest struct {
 
 func (x *DenyRequest) Reset() {
 	*x = DenyRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9991,7 +10603,7 @@ func (x *DenyRequest) String() string {
 func (*DenyRequest) ProtoMessage() {}
 
 func (x *DenyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10004,7 +10616,7 @@ func (x *DenyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyRequest.ProtoReflect.Descriptor instead.
 func (*DenyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{144}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *DenyRequest) GetClients() []string {
@@ -10051,7 +10663,7 @@ type DenyResponse struct {
 
 func (x *DenyResponse) Reset() {
 	*x = DenyResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10063,7 +10675,7 @@ func (x *DenyResponse) String() string {
 func (*DenyResponse) ProtoMessage() {}
 
 func (x *DenyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10076,7 +10688,7 @@ func (x *DenyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyResponse.ProtoReflect.Descriptor instead.
 func (*DenyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{145}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *DenyResponse) GetDenials() []*Denial {
@@ -10095,7 +10707,7 @@ type AllowRequest struct {
 
 func (x *AllowRequest) Reset() {
 	*x = AllowRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10107,7 +10719,7 @@ func (x *AllowRequest) String() string {
 func (*AllowRequest) ProtoMessage() {}
 
 func (x *AllowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10120,7 +10732,7 @@ func (x *AllowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowRequest.ProtoReflect.Descriptor instead.
 func (*AllowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{146}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *AllowRequest) GetClients() []string {
@@ -10139,7 +10751,7 @@ type AllowResponse struct {
 
 func (x *AllowResponse) Reset() {
 	*x = AllowResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10151,7 +10763,7 @@ func (x *AllowResponse) String() string {
 func (*AllowResponse) ProtoMessage() {}
 
 func (x *AllowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10164,7 +10776,7 @@ func (x *AllowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowResponse.ProtoReflect.Descriptor instead.
 func (*AllowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{147}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *AllowResponse) GetEnded() []*Denial {
@@ -10182,7 +10794,7 @@ type ListDeniedRequest struct {
 
 func (x *ListDeniedRequest) Reset() {
 	*x = ListDeniedRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10194,7 +10806,7 @@ func (x *ListDeniedRequest) String() string {
 func (*ListDeniedRequest) ProtoMessage() {}
 
 func (x *ListDeniedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10207,7 +10819,7 @@ func (x *ListDeniedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeniedRequest.ProtoReflect.Descriptor instead.
 func (*ListDeniedRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{148}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{153}
 }
 
 type ListDeniedResponse struct {
@@ -10219,7 +10831,7 @@ type ListDeniedResponse struct {
 
 func (x *ListDeniedResponse) Reset() {
 	*x = ListDeniedResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10231,7 +10843,7 @@ func (x *ListDeniedResponse) String() string {
 func (*ListDeniedResponse) ProtoMessage() {}
 
 func (x *ListDeniedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10244,7 +10856,7 @@ func (x *ListDeniedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeniedResponse.ProtoReflect.Descriptor instead.
 func (*ListDeniedResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{149}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ListDeniedResponse) GetDenials() []*Denial {
@@ -10269,7 +10881,7 @@ type Denial struct {
 
 func (x *Denial) Reset() {
 	*x = Denial{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10281,7 +10893,7 @@ func (x *Denial) String() string {
 func (*Denial) ProtoMessage() {}
 
 func (x *Denial) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10294,7 +10906,7 @@ func (x *Denial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denial.ProtoReflect.Descriptor instead.
 func (*Denial) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{150}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *Denial) GetClients() string {
@@ -10350,7 +10962,7 @@ type TopClientsRequest struct {
 
 func (x *TopClientsRequest) Reset() {
 	*x = TopClientsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10362,7 +10974,7 @@ func (x *TopClientsRequest) String() string {
 func (*TopClientsRequest) ProtoMessage() {}
 
 func (x *TopClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10375,7 +10987,7 @@ func (x *TopClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopClientsRequest.ProtoReflect.Descriptor instead.
 func (*TopClientsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{151}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *TopClientsRequest) GetNode() string {
@@ -10409,7 +11021,7 @@ type TopClientsResponse struct {
 
 func (x *TopClientsResponse) Reset() {
 	*x = TopClientsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10421,7 +11033,7 @@ func (x *TopClientsResponse) String() string {
 func (*TopClientsResponse) ProtoMessage() {}
 
 func (x *TopClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10434,7 +11046,7 @@ func (x *TopClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopClientsResponse.ProtoReflect.Descriptor instead.
 func (*TopClientsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{152}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *TopClientsResponse) GetClients() []*ClientLoad {
@@ -10460,7 +11072,7 @@ type NodeClientsResponse struct {
 
 func (x *NodeClientsResponse) Reset() {
 	*x = NodeClientsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10472,7 +11084,7 @@ func (x *NodeClientsResponse) String() string {
 func (*NodeClientsResponse) ProtoMessage() {}
 
 func (x *NodeClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10485,7 +11097,7 @@ func (x *NodeClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeClientsResponse.ProtoReflect.Descriptor instead.
 func (*NodeClientsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{153}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *NodeClientsResponse) GetClients() []*ClientLoad {
@@ -10510,7 +11122,7 @@ type ClientLoad struct {
 
 func (x *ClientLoad) Reset() {
 	*x = ClientLoad{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10522,7 +11134,7 @@ func (x *ClientLoad) String() string {
 func (*ClientLoad) ProtoMessage() {}
 
 func (x *ClientLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10535,7 +11147,7 @@ func (x *ClientLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientLoad.ProtoReflect.Descriptor instead.
 func (*ClientLoad) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{154}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ClientLoad) GetClient() string {
@@ -10600,7 +11212,7 @@ type ActivityRequest struct {
 
 func (x *ActivityRequest) Reset() {
 	*x = ActivityRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10612,7 +11224,7 @@ func (x *ActivityRequest) String() string {
 func (*ActivityRequest) ProtoMessage() {}
 
 func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10625,7 +11237,7 @@ func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityRequest.ProtoReflect.Descriptor instead.
 func (*ActivityRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{155}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ActivityRequest) GetNode() string {
@@ -10695,7 +11307,7 @@ type ActivityResponse struct {
 
 func (x *ActivityResponse) Reset() {
 	*x = ActivityResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10707,7 +11319,7 @@ func (x *ActivityResponse) String() string {
 func (*ActivityResponse) ProtoMessage() {}
 
 func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10720,7 +11332,7 @@ func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityResponse.ProtoReflect.Descriptor instead.
 func (*ActivityResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{156}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ActivityResponse) GetActivities() []*Activity {
@@ -10759,7 +11371,7 @@ type Activity struct {
 
 func (x *Activity) Reset() {
 	*x = Activity{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10771,7 +11383,7 @@ func (x *Activity) String() string {
 func (*Activity) ProtoMessage() {}
 
 func (x *Activity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10784,7 +11396,7 @@ func (x *Activity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Activity.ProtoReflect.Descriptor instead.
 func (*Activity) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{157}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *Activity) GetName() string {
@@ -10829,7 +11441,7 @@ type NodeFigures struct {
 
 func (x *NodeFigures) Reset() {
 	*x = NodeFigures{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10841,7 +11453,7 @@ func (x *NodeFigures) String() string {
 func (*NodeFigures) ProtoMessage() {}
 
 func (x *NodeFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10854,7 +11466,7 @@ func (x *NodeFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFigures.ProtoReflect.Descriptor instead.
 func (*NodeFigures) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{158}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *NodeFigures) GetNode() string {
@@ -10903,7 +11515,7 @@ type ActivityMoment struct {
 
 func (x *ActivityMoment) Reset() {
 	*x = ActivityMoment{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10915,7 +11527,7 @@ func (x *ActivityMoment) String() string {
 func (*ActivityMoment) ProtoMessage() {}
 
 func (x *ActivityMoment) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10928,7 +11540,7 @@ func (x *ActivityMoment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityMoment.ProtoReflect.Descriptor instead.
 func (*ActivityMoment) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{159}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ActivityMoment) GetTime() *timestamppb.Timestamp {
@@ -10978,7 +11590,7 @@ type ActivityFigures struct {
 
 func (x *ActivityFigures) Reset() {
 	*x = ActivityFigures{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10990,7 +11602,7 @@ func (x *ActivityFigures) String() string {
 func (*ActivityFigures) ProtoMessage() {}
 
 func (x *ActivityFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11003,7 +11615,7 @@ func (x *ActivityFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityFigures.ProtoReflect.Descriptor instead.
 func (*ActivityFigures) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{160}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *ActivityFigures) GetRequests() float64 {
@@ -11095,7 +11707,7 @@ type NodeActivityResponse struct {
 
 func (x *NodeActivityResponse) Reset() {
 	*x = NodeActivityResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11107,7 +11719,7 @@ func (x *NodeActivityResponse) String() string {
 func (*NodeActivityResponse) ProtoMessage() {}
 
 func (x *NodeActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11120,7 +11732,7 @@ func (x *NodeActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivityResponse.ProtoReflect.Descriptor instead.
 func (*NodeActivityResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{161}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *NodeActivityResponse) GetLasted() *durationpb.Duration {
@@ -11161,7 +11773,7 @@ type ActivitySpan struct {
 
 func (x *ActivitySpan) Reset() {
 	*x = ActivitySpan{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11173,7 +11785,7 @@ func (x *ActivitySpan) String() string {
 func (*ActivitySpan) ProtoMessage() {}
 
 func (x *ActivitySpan) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11186,7 +11798,7 @@ func (x *ActivitySpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivitySpan.ProtoReflect.Descriptor instead.
 func (*ActivitySpan) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{162}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ActivitySpan) GetTime() *timestamppb.Timestamp {
@@ -11218,7 +11830,7 @@ type NodeActivity struct {
 
 func (x *NodeActivity) Reset() {
 	*x = NodeActivity{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11230,7 +11842,7 @@ func (x *NodeActivity) String() string {
 func (*NodeActivity) ProtoMessage() {}
 
 func (x *NodeActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11243,7 +11855,7 @@ func (x *NodeActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivity.ProtoReflect.Descriptor instead.
 func (*NodeActivity) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{163}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *NodeActivity) GetName() string {
@@ -11311,7 +11923,7 @@ type ActivityCounts struct {
 
 func (x *ActivityCounts) Reset() {
 	*x = ActivityCounts{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11323,7 +11935,7 @@ func (x *ActivityCounts) String() string {
 func (*ActivityCounts) ProtoMessage() {}
 
 func (x *ActivityCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11336,7 +11948,7 @@ func (x *ActivityCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityCounts.ProtoReflect.Descriptor instead.
 func (*ActivityCounts) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{164}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *ActivityCounts) GetRequests() uint64 {
@@ -11404,7 +12016,7 @@ type ListCachesRequest struct {
 
 func (x *ListCachesRequest) Reset() {
 	*x = ListCachesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11416,7 +12028,7 @@ func (x *ListCachesRequest) String() string {
 func (*ListCachesRequest) ProtoMessage() {}
 
 func (x *ListCachesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11429,7 +12041,7 @@ func (x *ListCachesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCachesRequest.ProtoReflect.Descriptor instead.
 func (*ListCachesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{165}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ListCachesRequest) GetNode() string {
@@ -11449,7 +12061,7 @@ type ListCachesResponse struct {
 
 func (x *ListCachesResponse) Reset() {
 	*x = ListCachesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11461,7 +12073,7 @@ func (x *ListCachesResponse) String() string {
 func (*ListCachesResponse) ProtoMessage() {}
 
 func (x *ListCachesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11474,7 +12086,7 @@ func (x *ListCachesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCachesResponse.ProtoReflect.Descriptor instead.
 func (*ListCachesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{166}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ListCachesResponse) GetNodes() []*NodeCachesResponse {
@@ -11501,7 +12113,7 @@ type NodeCachesResponse struct {
 
 func (x *NodeCachesResponse) Reset() {
 	*x = NodeCachesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11513,7 +12125,7 @@ func (x *NodeCachesResponse) String() string {
 func (*NodeCachesResponse) ProtoMessage() {}
 
 func (x *NodeCachesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11526,7 +12138,7 @@ func (x *NodeCachesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCachesResponse.ProtoReflect.Descriptor instead.
 func (*NodeCachesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{167}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *NodeCachesResponse) GetNode() string {
@@ -11560,7 +12172,7 @@ type CacheStatus struct {
 
 func (x *CacheStatus) Reset() {
 	*x = CacheStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11572,7 +12184,7 @@ func (x *CacheStatus) String() string {
 func (*CacheStatus) ProtoMessage() {}
 
 func (x *CacheStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11585,7 +12197,7 @@ func (x *CacheStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheStatus.ProtoReflect.Descriptor instead.
 func (*CacheStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{168}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *CacheStatus) GetListener() string {
@@ -11641,7 +12253,7 @@ type WAFReportRequest struct {
 
 func (x *WAFReportRequest) Reset() {
 	*x = WAFReportRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11653,7 +12265,7 @@ func (x *WAFReportRequest) String() string {
 func (*WAFReportRequest) ProtoMessage() {}
 
 func (x *WAFReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11666,7 +12278,7 @@ func (x *WAFReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFReportRequest.ProtoReflect.Descriptor instead.
 func (*WAFReportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{169}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *WAFReportRequest) GetNode() string {
@@ -11693,7 +12305,7 @@ type WAFReportResponse struct {
 
 func (x *WAFReportResponse) Reset() {
 	*x = WAFReportResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11705,7 +12317,7 @@ func (x *WAFReportResponse) String() string {
 func (*WAFReportResponse) ProtoMessage() {}
 
 func (x *WAFReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11718,7 +12330,7 @@ func (x *WAFReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFReportResponse.ProtoReflect.Descriptor instead.
 func (*WAFReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{170}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *WAFReportResponse) GetNodes() []*NodeWAFReportResponse {
@@ -11746,7 +12358,7 @@ type NodeWAFReportResponse struct {
 
 func (x *NodeWAFReportResponse) Reset() {
 	*x = NodeWAFReportResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11758,7 +12370,7 @@ func (x *NodeWAFReportResponse) String() string {
 func (*NodeWAFReportResponse) ProtoMessage() {}
 
 func (x *NodeWAFReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11771,7 +12383,7 @@ func (x *NodeWAFReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeWAFReportResponse.ProtoReflect.Descriptor instead.
 func (*NodeWAFReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{171}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *NodeWAFReportResponse) GetNode() string {
@@ -11812,7 +12424,7 @@ type WAFFinding struct {
 
 func (x *WAFFinding) Reset() {
 	*x = WAFFinding{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11824,7 +12436,7 @@ func (x *WAFFinding) String() string {
 func (*WAFFinding) ProtoMessage() {}
 
 func (x *WAFFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11837,7 +12449,7 @@ func (x *WAFFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFFinding.ProtoReflect.Descriptor instead.
 func (*WAFFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{172}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *WAFFinding) GetListener() string {
@@ -11946,7 +12558,7 @@ type PurgeCacheRequest struct {
 
 func (x *PurgeCacheRequest) Reset() {
 	*x = PurgeCacheRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11958,7 +12570,7 @@ func (x *PurgeCacheRequest) String() string {
 func (*PurgeCacheRequest) ProtoMessage() {}
 
 func (x *PurgeCacheRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11971,7 +12583,7 @@ func (x *PurgeCacheRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeCacheRequest.ProtoReflect.Descriptor instead.
 func (*PurgeCacheRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{173}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *PurgeCacheRequest) GetListener() string {
@@ -12026,7 +12638,7 @@ type PurgeCacheResponse struct {
 
 func (x *PurgeCacheResponse) Reset() {
 	*x = PurgeCacheResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12038,7 +12650,7 @@ func (x *PurgeCacheResponse) String() string {
 func (*PurgeCacheResponse) ProtoMessage() {}
 
 func (x *PurgeCacheResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12051,7 +12663,7 @@ func (x *PurgeCacheResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeCacheResponse.ProtoReflect.Descriptor instead.
 func (*PurgeCacheResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{174}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *PurgeCacheResponse) GetNodes() []*NodePurgeResponse {
@@ -12079,7 +12691,7 @@ type NodePurgeResponse struct {
 
 func (x *NodePurgeResponse) Reset() {
 	*x = NodePurgeResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12091,7 +12703,7 @@ func (x *NodePurgeResponse) String() string {
 func (*NodePurgeResponse) ProtoMessage() {}
 
 func (x *NodePurgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12104,7 +12716,7 @@ func (x *NodePurgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePurgeResponse.ProtoReflect.Descriptor instead.
 func (*NodePurgeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{175}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *NodePurgeResponse) GetNode() string {
@@ -12145,7 +12757,7 @@ type ExplainPathRequest struct {
 
 func (x *ExplainPathRequest) Reset() {
 	*x = ExplainPathRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12157,7 +12769,7 @@ func (x *ExplainPathRequest) String() string {
 func (*ExplainPathRequest) ProtoMessage() {}
 
 func (x *ExplainPathRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12170,7 +12782,7 @@ func (x *ExplainPathRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPathRequest.ProtoReflect.Descriptor instead.
 func (*ExplainPathRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{176}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *ExplainPathRequest) GetUrl() string {
@@ -12225,7 +12837,7 @@ type ExplainPathResponse struct {
 
 func (x *ExplainPathResponse) Reset() {
 	*x = ExplainPathResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12237,7 +12849,7 @@ func (x *ExplainPathResponse) String() string {
 func (*ExplainPathResponse) ProtoMessage() {}
 
 func (x *ExplainPathResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12250,7 +12862,7 @@ func (x *ExplainPathResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPathResponse.ProtoReflect.Descriptor instead.
 func (*ExplainPathResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{177}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *ExplainPathResponse) GetNodes() []*PathExplanation {
@@ -12303,7 +12915,7 @@ type PathExplanation struct {
 
 func (x *PathExplanation) Reset() {
 	*x = PathExplanation{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12315,7 +12927,7 @@ func (x *PathExplanation) String() string {
 func (*PathExplanation) ProtoMessage() {}
 
 func (x *PathExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12328,7 +12940,7 @@ func (x *PathExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathExplanation.ProtoReflect.Descriptor instead.
 func (*PathExplanation) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{178}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *PathExplanation) GetNode() string {
@@ -12518,7 +13130,7 @@ type RouteLook struct {
 
 func (x *RouteLook) Reset() {
 	*x = RouteLook{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12530,7 +13142,7 @@ func (x *RouteLook) String() string {
 func (*RouteLook) ProtoMessage() {}
 
 func (x *RouteLook) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12543,7 +13155,7 @@ func (x *RouteLook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteLook.ProtoReflect.Descriptor instead.
 func (*RouteLook) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{179}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *RouteLook) GetRoute() string {
@@ -12580,7 +13192,7 @@ type StepLook struct {
 
 func (x *StepLook) Reset() {
 	*x = StepLook{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12592,7 +13204,7 @@ func (x *StepLook) String() string {
 func (*StepLook) ProtoMessage() {}
 
 func (x *StepLook) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12605,7 +13217,7 @@ func (x *StepLook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepLook.ProtoReflect.Descriptor instead.
 func (*StepLook) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{180}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *StepLook) GetStep() string {
@@ -12646,7 +13258,7 @@ type PathPool struct {
 
 func (x *PathPool) Reset() {
 	*x = PathPool{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12658,7 +13270,7 @@ func (x *PathPool) String() string {
 func (*PathPool) ProtoMessage() {}
 
 func (x *PathPool) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12671,7 +13283,7 @@ func (x *PathPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathPool.ProtoReflect.Descriptor instead.
 func (*PathPool) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{181}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *PathPool) GetPool() string {
@@ -12700,7 +13312,7 @@ type PathServer struct {
 
 func (x *PathServer) Reset() {
 	*x = PathServer{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12712,7 +13324,7 @@ func (x *PathServer) String() string {
 func (*PathServer) ProtoMessage() {}
 
 func (x *PathServer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12725,7 +13337,7 @@ func (x *PathServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathServer.ProtoReflect.Descriptor instead.
 func (*PathServer) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{182}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *PathServer) GetName() string {
@@ -12769,7 +13381,7 @@ type CompareRequestsRequest struct {
 
 func (x *CompareRequestsRequest) Reset() {
 	*x = CompareRequestsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12781,7 +13393,7 @@ func (x *CompareRequestsRequest) String() string {
 func (*CompareRequestsRequest) ProtoMessage() {}
 
 func (x *CompareRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12794,7 +13406,7 @@ func (x *CompareRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequestsRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{183}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *CompareRequestsRequest) GetFile() string {
@@ -12836,7 +13448,7 @@ type CompareRequestsResponse struct {
 
 func (x *CompareRequestsResponse) Reset() {
 	*x = CompareRequestsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12848,7 +13460,7 @@ func (x *CompareRequestsResponse) String() string {
 func (*CompareRequestsResponse) ProtoMessage() {}
 
 func (x *CompareRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12861,7 +13473,7 @@ func (x *CompareRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequestsResponse.ProtoReflect.Descriptor instead.
 func (*CompareRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{184}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *CompareRequestsResponse) GetMoves() []*RequestMove {
@@ -12903,7 +13515,7 @@ type RequestMove struct {
 
 func (x *RequestMove) Reset() {
 	*x = RequestMove{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12915,7 +13527,7 @@ func (x *RequestMove) String() string {
 func (*RequestMove) ProtoMessage() {}
 
 func (x *RequestMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12928,7 +13540,7 @@ func (x *RequestMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestMove.ProtoReflect.Descriptor instead.
 func (*RequestMove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{185}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *RequestMove) GetMethod() string {
@@ -13001,7 +13613,7 @@ type RequestDestination struct {
 
 func (x *RequestDestination) Reset() {
 	*x = RequestDestination{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13013,7 +13625,7 @@ func (x *RequestDestination) String() string {
 func (*RequestDestination) ProtoMessage() {}
 
 func (x *RequestDestination) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13026,7 +13638,7 @@ func (x *RequestDestination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestDestination.ProtoReflect.Descriptor instead.
 func (*RequestDestination) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{186}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *RequestDestination) GetListener() string {
@@ -13081,7 +13693,7 @@ type NodeRequestsRequest struct {
 
 func (x *NodeRequestsRequest) Reset() {
 	*x = NodeRequestsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13093,7 +13705,7 @@ func (x *NodeRequestsRequest) String() string {
 func (*NodeRequestsRequest) ProtoMessage() {}
 
 func (x *NodeRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13106,7 +13718,7 @@ func (x *NodeRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestsRequest.ProtoReflect.Descriptor instead.
 func (*NodeRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{187}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *NodeRequestsRequest) GetNode() string {
@@ -13133,7 +13745,7 @@ type NodeRequestsResponse struct {
 
 func (x *NodeRequestsResponse) Reset() {
 	*x = NodeRequestsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13145,7 +13757,7 @@ func (x *NodeRequestsResponse) String() string {
 func (*NodeRequestsResponse) ProtoMessage() {}
 
 func (x *NodeRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13158,7 +13770,7 @@ func (x *NodeRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestsResponse.ProtoReflect.Descriptor instead.
 func (*NodeRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{188}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *NodeRequestsResponse) GetMoves() []*RequestMove {
@@ -13409,7 +14021,69 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\n" +
 	"LinesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"d\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xa3\x03\n" +
+	"\vLogsRequest\x12\x16\n" +
+	"\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n" +
+	"\x06status\x18\x02 \x01(\tR\x06status\x120\n" +
+	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
+	"\x05until\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x05 \x01(\tR\trequestId\x12\x1a\n" +
+	"\blistener\x18\x06 \x01(\tR\blistener\x12\x14\n" +
+	"\x05route\x18\a \x01(\tR\x05route\x12\x12\n" +
+	"\x04pool\x18\b \x01(\tR\x04pool\x12\x16\n" +
+	"\x06server\x18\t \x01(\tR\x06server\x12\x12\n" +
+	"\x04node\x18\n" +
+	" \x01(\tR\x04node\x12\x14\n" +
+	"\x05owner\x18\v \x01(\tR\x05owner\x12\x14\n" +
+	"\x05limit\x18\f \x01(\x05R\x05limit\x12\x14\n" +
+	"\x05after\x18\r \x01(\tR\x05after\x12-\n" +
+	"\x04wait\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\x04wait\"\xba\x01\n" +
+	"\fLogsResponse\x12-\n" +
+	"\aentries\x18\x01 \x03(\v2\x13.pharos.v1.LogEntryR\aentries\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\x12\x12\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\x12%\n" +
+	"\x04gaps\x18\x04 \x03(\v2\x11.pharos.v1.LogGapR\x04gaps\x12,\n" +
+	"\aunasked\x18\x05 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\"\x94\x01\n" +
+	"\x06LogGap\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x120\n" +
+	"\x05until\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x18\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\"\xec\x04\n" +
+	"\bLogEntry\x12.\n" +
+	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x14\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x1a\n" +
+	"\blistener\x18\x04 \x01(\tR\blistener\x12\x16\n" +
+	"\x06client\x18\x05 \x01(\tR\x06client\x12\x1a\n" +
+	"\bprotocol\x18\x06 \x01(\tR\bprotocol\x12\x10\n" +
+	"\x03tls\x18\a \x01(\bR\x03tls\x12\x12\n" +
+	"\x04user\x18\b \x01(\tR\x04user\x12\x16\n" +
+	"\x06method\x18\t \x01(\tR\x06method\x12\x12\n" +
+	"\x04host\x18\n" +
+	" \x01(\tR\x04host\x12\x16\n" +
+	"\x06target\x18\v \x01(\tR\x06target\x12\x14\n" +
+	"\x05agent\x18\f \x01(\tR\x05agent\x12\x16\n" +
+	"\x06status\x18\r \x01(\rR\x06status\x12\x14\n" +
+	"\x05route\x18\x0e \x01(\tR\x05route\x12\x12\n" +
+	"\x04pool\x18\x0f \x01(\tR\x04pool\x12\x16\n" +
+	"\x06server\x18\x10 \x01(\tR\x06server\x12\x14\n" +
+	"\x05tries\x18\x11 \x01(\rR\x05tries\x12\x19\n" +
+	"\bbytes_in\x18\x12 \x01(\x04R\abytesIn\x12\x1b\n" +
+	"\tbytes_out\x18\x13 \x01(\x04R\bbytesOut\x12/\n" +
+	"\x05total\x18\x14 \x01(\v2\x19.google.protobuf.DurationR\x05total\x12\x10\n" +
+	"\x03why\x18\x15 \x01(\tR\x03why\x12\x16\n" +
+	"\x06detail\x18\x16 \x01(\tR\x06detail\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x17 \x01(\tR\trequestId\x12\x14\n" +
+	"\x05error\x18\x18 \x01(\bR\x05error\"\xae\x01\n" +
+	"\x10NodeLogsResponse\x12-\n" +
+	"\aentries\x18\x01 \x03(\v2\x13.pharos.v1.LogEntryR\aentries\x12\x1c\n" +
+	"\tpositions\x18\x02 \x03(\tR\tpositions\x12\x12\n" +
+	"\x04next\x18\x03 \x01(\tR\x04next\x12\x12\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\x12%\n" +
+	"\x04gaps\x18\x05 \x03(\v2\x11.pharos.v1.LogGapR\x04gaps\"d\n" +
 	"\vGetResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1f\n" +
 	"\vconfig_json\x18\x02 \x01(\fR\n" +
@@ -14242,7 +14916,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"configJson\"`\n" +
 	"\x14NodeRequestsResponse\x12,\n" +
 	"\x05moves\x18\x01 \x03(\v2\x16.pharos.v1.RequestMoveR\x05moves\x12\x1a\n" +
-	"\brequests\x18\x02 \x01(\x04R\brequests2\xb1\x1b\n" +
+	"\brequests\x18\x02 \x01(\x04R\brequests2\xea\x1b\n" +
 	"\aControl\x12:\n" +
 	"\x05Apply\x12\x17.pharos.v1.ApplyRequest\x1a\x18.pharos.v1.ApplyResponse\x126\n" +
 	"\x03Set\x12\x15.pharos.v1.SetRequest\x1a\x18.pharos.v1.ApplyResponse\x124\n" +
@@ -14252,7 +14926,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\bEndTrial\x12\x1a.pharos.v1.EndTrialRequest\x1a\x1b.pharos.v1.EndTrialResponse\x12C\n" +
 	"\bGetTrial\x12\x1a.pharos.v1.GetTrialRequest\x1a\x1b.pharos.v1.GetTrialResponse\x12@\n" +
 	"\aHistory\x12\x19.pharos.v1.HistoryRequest\x1a\x1a.pharos.v1.HistoryResponse\x12C\n" +
-	"\bAuditLog\x12\x1a.pharos.v1.AuditLogRequest\x1a\x1b.pharos.v1.AuditLogResponse\x12=\n" +
+	"\bAuditLog\x12\x1a.pharos.v1.AuditLogRequest\x1a\x1b.pharos.v1.AuditLogResponse\x127\n" +
+	"\x04Logs\x12\x16.pharos.v1.LogsRequest\x1a\x17.pharos.v1.LogsResponse\x12=\n" +
 	"\x06Backup\x12\x18.pharos.v1.BackupRequest\x1a\x19.pharos.v1.BackupResponse\x12=\n" +
 	"\x06Status\x12\x18.pharos.v1.StatusRequest\x1a\x19.pharos.v1.StatusResponse\x124\n" +
 	"\x05Watch\x12\x17.pharos.v1.WatchRequest\x1a\x10.pharos.v1.Event0\x01\x12@\n" +
@@ -14300,7 +14975,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"RenewFault\x12\x1c.pharos.v1.RenewFaultRequest\x1a\x16.pharos.v1.FaultStatus\x12D\n" +
 	"\vRevertFault\x12\x1d.pharos.v1.RevertFaultRequest\x1a\x16.pharos.v1.FaultStatus\x12I\n" +
 	"\n" +
-	"ListFaults\x12\x1c.pharos.v1.ListFaultsRequest\x1a\x1d.pharos.v1.ListFaultsResponse2\xd6\f\n" +
+	"ListFaults\x12\x1c.pharos.v1.ListFaultsRequest\x1a\x1d.pharos.v1.ListFaultsResponse2\x97\r\n" +
 	"\x04Peer\x12C\n" +
 	"\bRegister\x12\x1a.pharos.v1.RegisterRequest\x1a\x1b.pharos.v1.RegisterResponse\x12L\n" +
 	"\vWaitApplied\x12\x1d.pharos.v1.WaitAppliedRequest\x1a\x1e.pharos.v1.WaitAppliedResponse\x12=\n" +
@@ -14320,7 +14995,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"NodeCaches\x12\x1c.pharos.v1.ListCachesRequest\x1a\x1d.pharos.v1.NodeCachesResponse\x12G\n" +
 	"\tNodePurge\x12\x1c.pharos.v1.PurgeCacheRequest\x1a\x1c.pharos.v1.NodePurgeResponse\x12N\n" +
 	"\rNodeWAFReport\x12\x1b.pharos.v1.WAFReportRequest\x1a .pharos.v1.NodeWAFReportResponse\x12F\n" +
-	"\tNodeAudit\x12\x1b.pharos.v1.NodeAuditRequest\x1a\x1c.pharos.v1.NodeAuditResponse\x12:\n" +
+	"\tNodeAudit\x12\x1b.pharos.v1.NodeAuditRequest\x1a\x1c.pharos.v1.NodeAuditResponse\x12?\n" +
+	"\bNodeLogs\x12\x16.pharos.v1.LogsRequest\x1a\x1b.pharos.v1.NodeLogsResponse\x12:\n" +
 	"\x05Build\x12\x17.pharos.v1.BuildRequest\x1a\x18.pharos.v1.BuildResponse\x12C\n" +
 	"\bStanding\x12\x1a.pharos.v1.StandingRequest\x1a\x1b.pharos.v1.StandingResponse\x12R\n" +
 	"\x14ExchangeCertificates\x12\x1c.pharos.v1.KnownCertificates\x1a\x1c.pharos.v1.KnownCertificates\x12^\n" +
@@ -14339,7 +15015,7 @@ func file_cluster_api_pharosv1_pharos_proto_rawDescGZIP() []byte {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescData
 }
 
-var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 193)
+var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 198)
 var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
 	(*Fault)(nil),                     // 0: pharos.v1.Fault
 	(*Faults)(nil),                    // 1: pharos.v1.Faults
@@ -14377,520 +15053,540 @@ var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
 	(*AuditRecord)(nil),               // 33: pharos.v1.AuditRecord
 	(*NodeAuditRequest)(nil),          // 34: pharos.v1.NodeAuditRequest
 	(*NodeAuditResponse)(nil),         // 35: pharos.v1.NodeAuditResponse
-	(*GetResponse)(nil),               // 36: pharos.v1.GetResponse
-	(*StatusRequest)(nil),             // 37: pharos.v1.StatusRequest
-	(*StatusResponse)(nil),            // 38: pharos.v1.StatusResponse
-	(*GetRegistryRequest)(nil),        // 39: pharos.v1.GetRegistryRequest
-	(*RegistryStatus)(nil),            // 40: pharos.v1.RegistryStatus
-	(*RegistryPool)(nil),              // 41: pharos.v1.RegistryPool
-	(*PoolChange)(nil),                // 42: pharos.v1.PoolChange
-	(*AcceptRemovalRequest)(nil),      // 43: pharos.v1.AcceptRemovalRequest
-	(*AcceptRemovalResponse)(nil),     // 44: pharos.v1.AcceptRemovalResponse
-	(*WatchRequest)(nil),              // 45: pharos.v1.WatchRequest
-	(*Event)(nil),                     // 46: pharos.v1.Event
-	(*NodeStatusRequest)(nil),         // 47: pharos.v1.NodeStatusRequest
-	(*NodeStatusResponse)(nil),        // 48: pharos.v1.NodeStatusResponse
-	(*CertificateStatus)(nil),         // 49: pharos.v1.CertificateStatus
-	(*ListCertificatesRequest)(nil),   // 50: pharos.v1.ListCertificatesRequest
-	(*ListCertificatesResponse)(nil),  // 51: pharos.v1.ListCertificatesResponse
-	(*RenewCertificateRequest)(nil),   // 52: pharos.v1.RenewCertificateRequest
-	(*RenewCertificateResponse)(nil),  // 53: pharos.v1.RenewCertificateResponse
-	(*SteeringStatus)(nil),            // 54: pharos.v1.SteeringStatus
-	(*SteeringNode)(nil),              // 55: pharos.v1.SteeringNode
-	(*Reason)(nil),                    // 56: pharos.v1.Reason
-	(*VIPStatus)(nil),                 // 57: pharos.v1.VIPStatus
-	(*ARPStatus)(nil),                 // 58: pharos.v1.ARPStatus
-	(*ARPAddress)(nil),                // 59: pharos.v1.ARPAddress
-	(*SessionStatus)(nil),             // 60: pharos.v1.SessionStatus
-	(*BFDStatus)(nil),                 // 61: pharos.v1.BFDStatus
-	(*Announcement)(nil),              // 62: pharos.v1.Announcement
-	(*RoutingRequest)(nil),            // 63: pharos.v1.RoutingRequest
-	(*RoutingResponse)(nil),           // 64: pharos.v1.RoutingResponse
-	(*NodeRoutingResponse)(nil),       // 65: pharos.v1.NodeRoutingResponse
-	(*BriefRouting)(nil),              // 66: pharos.v1.BriefRouting
-	(*Reasons)(nil),                   // 67: pharos.v1.Reasons
-	(*AddressRoutes)(nil),             // 68: pharos.v1.AddressRoutes
-	(*ListenerStatus)(nil),            // 69: pharos.v1.ListenerStatus
-	(*PoolStatus)(nil),                // 70: pharos.v1.PoolStatus
-	(*ServerStatus)(nil),              // 71: pharos.v1.ServerStatus
-	(*ServerAddress)(nil),             // 72: pharos.v1.ServerAddress
-	(*ExplainRequest)(nil),            // 73: pharos.v1.ExplainRequest
-	(*ExplainResponse)(nil),           // 74: pharos.v1.ExplainResponse
-	(*NodeExplanation)(nil),           // 75: pharos.v1.NodeExplanation
-	(*Member)(nil),                    // 76: pharos.v1.Member
-	(*MembersRequest)(nil),            // 77: pharos.v1.MembersRequest
-	(*MembersResponse)(nil),           // 78: pharos.v1.MembersResponse
-	(*CreateTokenRequest)(nil),        // 79: pharos.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),       // 80: pharos.v1.CreateTokenResponse
-	(*RemoveMemberRequest)(nil),       // 81: pharos.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),      // 82: pharos.v1.RemoveMemberResponse
-	(*ListOperatorsRequest)(nil),      // 83: pharos.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),     // 84: pharos.v1.ListOperatorsResponse
-	(*OperatorCertificate)(nil),       // 85: pharos.v1.OperatorCertificate
-	(*RevokeOperatorRequest)(nil),     // 86: pharos.v1.RevokeOperatorRequest
-	(*RevokeOperatorResponse)(nil),    // 87: pharos.v1.RevokeOperatorResponse
-	(*RotateRequest)(nil),             // 88: pharos.v1.RotateRequest
-	(*RotateResponse)(nil),            // 89: pharos.v1.RotateResponse
-	(*RotationMember)(nil),            // 90: pharos.v1.RotationMember
-	(*CreateAPITokenRequest)(nil),     // 91: pharos.v1.CreateAPITokenRequest
-	(*CreateAPITokenResponse)(nil),    // 92: pharos.v1.CreateAPITokenResponse
-	(*ListAPITokensRequest)(nil),      // 93: pharos.v1.ListAPITokensRequest
-	(*ListAPITokensResponse)(nil),     // 94: pharos.v1.ListAPITokensResponse
-	(*APIToken)(nil),                  // 95: pharos.v1.APIToken
-	(*RevokeAPITokenRequest)(nil),     // 96: pharos.v1.RevokeAPITokenRequest
-	(*RevokeAPITokenResponse)(nil),    // 97: pharos.v1.RevokeAPITokenResponse
-	(*DrainRequest)(nil),              // 98: pharos.v1.DrainRequest
-	(*DrainResponse)(nil),             // 99: pharos.v1.DrainResponse
-	(*ExplainRemovalRequest)(nil),     // 100: pharos.v1.ExplainRemovalRequest
-	(*ExplainRemovalResponse)(nil),    // 101: pharos.v1.ExplainRemovalResponse
-	(*UndrainRequest)(nil),            // 102: pharos.v1.UndrainRequest
-	(*UndrainResponse)(nil),           // 103: pharos.v1.UndrainResponse
-	(*RegisterRequest)(nil),           // 104: pharos.v1.RegisterRequest
-	(*RegisterResponse)(nil),          // 105: pharos.v1.RegisterResponse
-	(*ListServersRequest)(nil),        // 106: pharos.v1.ListServersRequest
-	(*ListServersResponse)(nil),       // 107: pharos.v1.ListServersResponse
-	(*Server)(nil),                    // 108: pharos.v1.Server
-	(*ServerOnNode)(nil),              // 109: pharos.v1.ServerOnNode
-	(*Unasked)(nil),                   // 110: pharos.v1.Unasked
-	(*OperateServersRequest)(nil),     // 111: pharos.v1.OperateServersRequest
-	(*OperateServersResponse)(nil),    // 112: pharos.v1.OperateServersResponse
-	(*UnhealthyServer)(nil),           // 113: pharos.v1.UnhealthyServer
-	(*WaitAppliedRequest)(nil),        // 114: pharos.v1.WaitAppliedRequest
-	(*WaitAppliedResponse)(nil),       // 115: pharos.v1.WaitAppliedResponse
-	(*SubmitRequest)(nil),             // 116: pharos.v1.SubmitRequest
-	(*SubmitResponse)(nil),            // 117: pharos.v1.SubmitResponse
-	(*BuildRequest)(nil),              // 118: pharos.v1.BuildRequest
-	(*BuildResponse)(nil),             // 119: pharos.v1.BuildResponse
-	(*StandingRequest)(nil),           // 120: pharos.v1.StandingRequest
-	(*StandingResponse)(nil),          // 121: pharos.v1.StandingResponse
-	(*KnownCertificates)(nil),         // 122: pharos.v1.KnownCertificates
-	(*ShareCertificatesRequest)(nil),  // 123: pharos.v1.ShareCertificatesRequest
-	(*ShareCertificatesResponse)(nil), // 124: pharos.v1.ShareCertificatesResponse
-	(*VouchRequest)(nil),              // 125: pharos.v1.VouchRequest
-	(*VouchResponse)(nil),             // 126: pharos.v1.VouchResponse
-	(*ExpelRequest)(nil),              // 127: pharos.v1.ExpelRequest
-	(*ExpelResponse)(nil),             // 128: pharos.v1.ExpelResponse
-	(*DrillFault)(nil),                // 129: pharos.v1.DrillFault
-	(*BeginDrillRequest)(nil),         // 130: pharos.v1.BeginDrillRequest
-	(*BeginDrillResponse)(nil),        // 131: pharos.v1.BeginDrillResponse
-	(*Guard)(nil),                     // 132: pharos.v1.Guard
-	(*RenewDrillRequest)(nil),         // 133: pharos.v1.RenewDrillRequest
-	(*RenewDrillResponse)(nil),        // 134: pharos.v1.RenewDrillResponse
-	(*EndDrillRequest)(nil),           // 135: pharos.v1.EndDrillRequest
-	(*EndDrillResponse)(nil),          // 136: pharos.v1.EndDrillResponse
-	(*InjectFaultRequest)(nil),        // 137: pharos.v1.InjectFaultRequest
-	(*RenewFaultRequest)(nil),         // 138: pharos.v1.RenewFaultRequest
-	(*RevertFaultRequest)(nil),        // 139: pharos.v1.RevertFaultRequest
-	(*ListFaultsRequest)(nil),         // 140: pharos.v1.ListFaultsRequest
-	(*ListFaultsResponse)(nil),        // 141: pharos.v1.ListFaultsResponse
-	(*FaultStatus)(nil),               // 142: pharos.v1.FaultStatus
-	(*NodeFaultRequest)(nil),          // 143: pharos.v1.NodeFaultRequest
-	(*DenyRequest)(nil),               // 144: pharos.v1.DenyRequest
-	(*DenyResponse)(nil),              // 145: pharos.v1.DenyResponse
-	(*AllowRequest)(nil),              // 146: pharos.v1.AllowRequest
-	(*AllowResponse)(nil),             // 147: pharos.v1.AllowResponse
-	(*ListDeniedRequest)(nil),         // 148: pharos.v1.ListDeniedRequest
-	(*ListDeniedResponse)(nil),        // 149: pharos.v1.ListDeniedResponse
-	(*Denial)(nil),                    // 150: pharos.v1.Denial
-	(*TopClientsRequest)(nil),         // 151: pharos.v1.TopClientsRequest
-	(*TopClientsResponse)(nil),        // 152: pharos.v1.TopClientsResponse
-	(*NodeClientsResponse)(nil),       // 153: pharos.v1.NodeClientsResponse
-	(*ClientLoad)(nil),                // 154: pharos.v1.ClientLoad
-	(*ActivityRequest)(nil),           // 155: pharos.v1.ActivityRequest
-	(*ActivityResponse)(nil),          // 156: pharos.v1.ActivityResponse
-	(*Activity)(nil),                  // 157: pharos.v1.Activity
-	(*NodeFigures)(nil),               // 158: pharos.v1.NodeFigures
-	(*ActivityMoment)(nil),            // 159: pharos.v1.ActivityMoment
-	(*ActivityFigures)(nil),           // 160: pharos.v1.ActivityFigures
-	(*NodeActivityResponse)(nil),      // 161: pharos.v1.NodeActivityResponse
-	(*ActivitySpan)(nil),              // 162: pharos.v1.ActivitySpan
-	(*NodeActivity)(nil),              // 163: pharos.v1.NodeActivity
-	(*ActivityCounts)(nil),            // 164: pharos.v1.ActivityCounts
-	(*ListCachesRequest)(nil),         // 165: pharos.v1.ListCachesRequest
-	(*ListCachesResponse)(nil),        // 166: pharos.v1.ListCachesResponse
-	(*NodeCachesResponse)(nil),        // 167: pharos.v1.NodeCachesResponse
-	(*CacheStatus)(nil),               // 168: pharos.v1.CacheStatus
-	(*WAFReportRequest)(nil),          // 169: pharos.v1.WAFReportRequest
-	(*WAFReportResponse)(nil),         // 170: pharos.v1.WAFReportResponse
-	(*NodeWAFReportResponse)(nil),     // 171: pharos.v1.NodeWAFReportResponse
-	(*WAFFinding)(nil),                // 172: pharos.v1.WAFFinding
-	(*PurgeCacheRequest)(nil),         // 173: pharos.v1.PurgeCacheRequest
-	(*PurgeCacheResponse)(nil),        // 174: pharos.v1.PurgeCacheResponse
-	(*NodePurgeResponse)(nil),         // 175: pharos.v1.NodePurgeResponse
-	(*ExplainPathRequest)(nil),        // 176: pharos.v1.ExplainPathRequest
-	(*ExplainPathResponse)(nil),       // 177: pharos.v1.ExplainPathResponse
-	(*PathExplanation)(nil),           // 178: pharos.v1.PathExplanation
-	(*RouteLook)(nil),                 // 179: pharos.v1.RouteLook
-	(*StepLook)(nil),                  // 180: pharos.v1.StepLook
-	(*PathPool)(nil),                  // 181: pharos.v1.PathPool
-	(*PathServer)(nil),                // 182: pharos.v1.PathServer
-	(*CompareRequestsRequest)(nil),    // 183: pharos.v1.CompareRequestsRequest
-	(*CompareRequestsResponse)(nil),   // 184: pharos.v1.CompareRequestsResponse
-	(*RequestMove)(nil),               // 185: pharos.v1.RequestMove
-	(*RequestDestination)(nil),        // 186: pharos.v1.RequestDestination
-	(*NodeRequestsRequest)(nil),       // 187: pharos.v1.NodeRequestsRequest
-	(*NodeRequestsResponse)(nil),      // 188: pharos.v1.NodeRequestsResponse
-	nil,                               // 189: pharos.v1.NodeAuditRequest.AfterEntry
-	nil,                               // 190: pharos.v1.NodeAuditResponse.LastEntry
-	nil,                               // 191: pharos.v1.NodeAuditResponse.LinesEntry
-	nil,                               // 192: pharos.v1.KnownCertificates.NodesEntry
-	(*durationpb.Duration)(nil),       // 193: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 194: google.protobuf.Timestamp
+	(*LogsRequest)(nil),               // 36: pharos.v1.LogsRequest
+	(*LogsResponse)(nil),              // 37: pharos.v1.LogsResponse
+	(*LogGap)(nil),                    // 38: pharos.v1.LogGap
+	(*LogEntry)(nil),                  // 39: pharos.v1.LogEntry
+	(*NodeLogsResponse)(nil),          // 40: pharos.v1.NodeLogsResponse
+	(*GetResponse)(nil),               // 41: pharos.v1.GetResponse
+	(*StatusRequest)(nil),             // 42: pharos.v1.StatusRequest
+	(*StatusResponse)(nil),            // 43: pharos.v1.StatusResponse
+	(*GetRegistryRequest)(nil),        // 44: pharos.v1.GetRegistryRequest
+	(*RegistryStatus)(nil),            // 45: pharos.v1.RegistryStatus
+	(*RegistryPool)(nil),              // 46: pharos.v1.RegistryPool
+	(*PoolChange)(nil),                // 47: pharos.v1.PoolChange
+	(*AcceptRemovalRequest)(nil),      // 48: pharos.v1.AcceptRemovalRequest
+	(*AcceptRemovalResponse)(nil),     // 49: pharos.v1.AcceptRemovalResponse
+	(*WatchRequest)(nil),              // 50: pharos.v1.WatchRequest
+	(*Event)(nil),                     // 51: pharos.v1.Event
+	(*NodeStatusRequest)(nil),         // 52: pharos.v1.NodeStatusRequest
+	(*NodeStatusResponse)(nil),        // 53: pharos.v1.NodeStatusResponse
+	(*CertificateStatus)(nil),         // 54: pharos.v1.CertificateStatus
+	(*ListCertificatesRequest)(nil),   // 55: pharos.v1.ListCertificatesRequest
+	(*ListCertificatesResponse)(nil),  // 56: pharos.v1.ListCertificatesResponse
+	(*RenewCertificateRequest)(nil),   // 57: pharos.v1.RenewCertificateRequest
+	(*RenewCertificateResponse)(nil),  // 58: pharos.v1.RenewCertificateResponse
+	(*SteeringStatus)(nil),            // 59: pharos.v1.SteeringStatus
+	(*SteeringNode)(nil),              // 60: pharos.v1.SteeringNode
+	(*Reason)(nil),                    // 61: pharos.v1.Reason
+	(*VIPStatus)(nil),                 // 62: pharos.v1.VIPStatus
+	(*ARPStatus)(nil),                 // 63: pharos.v1.ARPStatus
+	(*ARPAddress)(nil),                // 64: pharos.v1.ARPAddress
+	(*SessionStatus)(nil),             // 65: pharos.v1.SessionStatus
+	(*BFDStatus)(nil),                 // 66: pharos.v1.BFDStatus
+	(*Announcement)(nil),              // 67: pharos.v1.Announcement
+	(*RoutingRequest)(nil),            // 68: pharos.v1.RoutingRequest
+	(*RoutingResponse)(nil),           // 69: pharos.v1.RoutingResponse
+	(*NodeRoutingResponse)(nil),       // 70: pharos.v1.NodeRoutingResponse
+	(*BriefRouting)(nil),              // 71: pharos.v1.BriefRouting
+	(*Reasons)(nil),                   // 72: pharos.v1.Reasons
+	(*AddressRoutes)(nil),             // 73: pharos.v1.AddressRoutes
+	(*ListenerStatus)(nil),            // 74: pharos.v1.ListenerStatus
+	(*PoolStatus)(nil),                // 75: pharos.v1.PoolStatus
+	(*ServerStatus)(nil),              // 76: pharos.v1.ServerStatus
+	(*ServerAddress)(nil),             // 77: pharos.v1.ServerAddress
+	(*ExplainRequest)(nil),            // 78: pharos.v1.ExplainRequest
+	(*ExplainResponse)(nil),           // 79: pharos.v1.ExplainResponse
+	(*NodeExplanation)(nil),           // 80: pharos.v1.NodeExplanation
+	(*Member)(nil),                    // 81: pharos.v1.Member
+	(*MembersRequest)(nil),            // 82: pharos.v1.MembersRequest
+	(*MembersResponse)(nil),           // 83: pharos.v1.MembersResponse
+	(*CreateTokenRequest)(nil),        // 84: pharos.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),       // 85: pharos.v1.CreateTokenResponse
+	(*RemoveMemberRequest)(nil),       // 86: pharos.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),      // 87: pharos.v1.RemoveMemberResponse
+	(*ListOperatorsRequest)(nil),      // 88: pharos.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),     // 89: pharos.v1.ListOperatorsResponse
+	(*OperatorCertificate)(nil),       // 90: pharos.v1.OperatorCertificate
+	(*RevokeOperatorRequest)(nil),     // 91: pharos.v1.RevokeOperatorRequest
+	(*RevokeOperatorResponse)(nil),    // 92: pharos.v1.RevokeOperatorResponse
+	(*RotateRequest)(nil),             // 93: pharos.v1.RotateRequest
+	(*RotateResponse)(nil),            // 94: pharos.v1.RotateResponse
+	(*RotationMember)(nil),            // 95: pharos.v1.RotationMember
+	(*CreateAPITokenRequest)(nil),     // 96: pharos.v1.CreateAPITokenRequest
+	(*CreateAPITokenResponse)(nil),    // 97: pharos.v1.CreateAPITokenResponse
+	(*ListAPITokensRequest)(nil),      // 98: pharos.v1.ListAPITokensRequest
+	(*ListAPITokensResponse)(nil),     // 99: pharos.v1.ListAPITokensResponse
+	(*APIToken)(nil),                  // 100: pharos.v1.APIToken
+	(*RevokeAPITokenRequest)(nil),     // 101: pharos.v1.RevokeAPITokenRequest
+	(*RevokeAPITokenResponse)(nil),    // 102: pharos.v1.RevokeAPITokenResponse
+	(*DrainRequest)(nil),              // 103: pharos.v1.DrainRequest
+	(*DrainResponse)(nil),             // 104: pharos.v1.DrainResponse
+	(*ExplainRemovalRequest)(nil),     // 105: pharos.v1.ExplainRemovalRequest
+	(*ExplainRemovalResponse)(nil),    // 106: pharos.v1.ExplainRemovalResponse
+	(*UndrainRequest)(nil),            // 107: pharos.v1.UndrainRequest
+	(*UndrainResponse)(nil),           // 108: pharos.v1.UndrainResponse
+	(*RegisterRequest)(nil),           // 109: pharos.v1.RegisterRequest
+	(*RegisterResponse)(nil),          // 110: pharos.v1.RegisterResponse
+	(*ListServersRequest)(nil),        // 111: pharos.v1.ListServersRequest
+	(*ListServersResponse)(nil),       // 112: pharos.v1.ListServersResponse
+	(*Server)(nil),                    // 113: pharos.v1.Server
+	(*ServerOnNode)(nil),              // 114: pharos.v1.ServerOnNode
+	(*Unasked)(nil),                   // 115: pharos.v1.Unasked
+	(*OperateServersRequest)(nil),     // 116: pharos.v1.OperateServersRequest
+	(*OperateServersResponse)(nil),    // 117: pharos.v1.OperateServersResponse
+	(*UnhealthyServer)(nil),           // 118: pharos.v1.UnhealthyServer
+	(*WaitAppliedRequest)(nil),        // 119: pharos.v1.WaitAppliedRequest
+	(*WaitAppliedResponse)(nil),       // 120: pharos.v1.WaitAppliedResponse
+	(*SubmitRequest)(nil),             // 121: pharos.v1.SubmitRequest
+	(*SubmitResponse)(nil),            // 122: pharos.v1.SubmitResponse
+	(*BuildRequest)(nil),              // 123: pharos.v1.BuildRequest
+	(*BuildResponse)(nil),             // 124: pharos.v1.BuildResponse
+	(*StandingRequest)(nil),           // 125: pharos.v1.StandingRequest
+	(*StandingResponse)(nil),          // 126: pharos.v1.StandingResponse
+	(*KnownCertificates)(nil),         // 127: pharos.v1.KnownCertificates
+	(*ShareCertificatesRequest)(nil),  // 128: pharos.v1.ShareCertificatesRequest
+	(*ShareCertificatesResponse)(nil), // 129: pharos.v1.ShareCertificatesResponse
+	(*VouchRequest)(nil),              // 130: pharos.v1.VouchRequest
+	(*VouchResponse)(nil),             // 131: pharos.v1.VouchResponse
+	(*ExpelRequest)(nil),              // 132: pharos.v1.ExpelRequest
+	(*ExpelResponse)(nil),             // 133: pharos.v1.ExpelResponse
+	(*DrillFault)(nil),                // 134: pharos.v1.DrillFault
+	(*BeginDrillRequest)(nil),         // 135: pharos.v1.BeginDrillRequest
+	(*BeginDrillResponse)(nil),        // 136: pharos.v1.BeginDrillResponse
+	(*Guard)(nil),                     // 137: pharos.v1.Guard
+	(*RenewDrillRequest)(nil),         // 138: pharos.v1.RenewDrillRequest
+	(*RenewDrillResponse)(nil),        // 139: pharos.v1.RenewDrillResponse
+	(*EndDrillRequest)(nil),           // 140: pharos.v1.EndDrillRequest
+	(*EndDrillResponse)(nil),          // 141: pharos.v1.EndDrillResponse
+	(*InjectFaultRequest)(nil),        // 142: pharos.v1.InjectFaultRequest
+	(*RenewFaultRequest)(nil),         // 143: pharos.v1.RenewFaultRequest
+	(*RevertFaultRequest)(nil),        // 144: pharos.v1.RevertFaultRequest
+	(*ListFaultsRequest)(nil),         // 145: pharos.v1.ListFaultsRequest
+	(*ListFaultsResponse)(nil),        // 146: pharos.v1.ListFaultsResponse
+	(*FaultStatus)(nil),               // 147: pharos.v1.FaultStatus
+	(*NodeFaultRequest)(nil),          // 148: pharos.v1.NodeFaultRequest
+	(*DenyRequest)(nil),               // 149: pharos.v1.DenyRequest
+	(*DenyResponse)(nil),              // 150: pharos.v1.DenyResponse
+	(*AllowRequest)(nil),              // 151: pharos.v1.AllowRequest
+	(*AllowResponse)(nil),             // 152: pharos.v1.AllowResponse
+	(*ListDeniedRequest)(nil),         // 153: pharos.v1.ListDeniedRequest
+	(*ListDeniedResponse)(nil),        // 154: pharos.v1.ListDeniedResponse
+	(*Denial)(nil),                    // 155: pharos.v1.Denial
+	(*TopClientsRequest)(nil),         // 156: pharos.v1.TopClientsRequest
+	(*TopClientsResponse)(nil),        // 157: pharos.v1.TopClientsResponse
+	(*NodeClientsResponse)(nil),       // 158: pharos.v1.NodeClientsResponse
+	(*ClientLoad)(nil),                // 159: pharos.v1.ClientLoad
+	(*ActivityRequest)(nil),           // 160: pharos.v1.ActivityRequest
+	(*ActivityResponse)(nil),          // 161: pharos.v1.ActivityResponse
+	(*Activity)(nil),                  // 162: pharos.v1.Activity
+	(*NodeFigures)(nil),               // 163: pharos.v1.NodeFigures
+	(*ActivityMoment)(nil),            // 164: pharos.v1.ActivityMoment
+	(*ActivityFigures)(nil),           // 165: pharos.v1.ActivityFigures
+	(*NodeActivityResponse)(nil),      // 166: pharos.v1.NodeActivityResponse
+	(*ActivitySpan)(nil),              // 167: pharos.v1.ActivitySpan
+	(*NodeActivity)(nil),              // 168: pharos.v1.NodeActivity
+	(*ActivityCounts)(nil),            // 169: pharos.v1.ActivityCounts
+	(*ListCachesRequest)(nil),         // 170: pharos.v1.ListCachesRequest
+	(*ListCachesResponse)(nil),        // 171: pharos.v1.ListCachesResponse
+	(*NodeCachesResponse)(nil),        // 172: pharos.v1.NodeCachesResponse
+	(*CacheStatus)(nil),               // 173: pharos.v1.CacheStatus
+	(*WAFReportRequest)(nil),          // 174: pharos.v1.WAFReportRequest
+	(*WAFReportResponse)(nil),         // 175: pharos.v1.WAFReportResponse
+	(*NodeWAFReportResponse)(nil),     // 176: pharos.v1.NodeWAFReportResponse
+	(*WAFFinding)(nil),                // 177: pharos.v1.WAFFinding
+	(*PurgeCacheRequest)(nil),         // 178: pharos.v1.PurgeCacheRequest
+	(*PurgeCacheResponse)(nil),        // 179: pharos.v1.PurgeCacheResponse
+	(*NodePurgeResponse)(nil),         // 180: pharos.v1.NodePurgeResponse
+	(*ExplainPathRequest)(nil),        // 181: pharos.v1.ExplainPathRequest
+	(*ExplainPathResponse)(nil),       // 182: pharos.v1.ExplainPathResponse
+	(*PathExplanation)(nil),           // 183: pharos.v1.PathExplanation
+	(*RouteLook)(nil),                 // 184: pharos.v1.RouteLook
+	(*StepLook)(nil),                  // 185: pharos.v1.StepLook
+	(*PathPool)(nil),                  // 186: pharos.v1.PathPool
+	(*PathServer)(nil),                // 187: pharos.v1.PathServer
+	(*CompareRequestsRequest)(nil),    // 188: pharos.v1.CompareRequestsRequest
+	(*CompareRequestsResponse)(nil),   // 189: pharos.v1.CompareRequestsResponse
+	(*RequestMove)(nil),               // 190: pharos.v1.RequestMove
+	(*RequestDestination)(nil),        // 191: pharos.v1.RequestDestination
+	(*NodeRequestsRequest)(nil),       // 192: pharos.v1.NodeRequestsRequest
+	(*NodeRequestsResponse)(nil),      // 193: pharos.v1.NodeRequestsResponse
+	nil,                               // 194: pharos.v1.NodeAuditRequest.AfterEntry
+	nil,                               // 195: pharos.v1.NodeAuditResponse.LastEntry
+	nil,                               // 196: pharos.v1.NodeAuditResponse.LinesEntry
+	nil,                               // 197: pharos.v1.KnownCertificates.NodesEntry
+	(*durationpb.Duration)(nil),       // 198: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 199: google.protobuf.Timestamp
 }
 var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	0,   // 0: pharos.v1.Faults.faults:type_name -> pharos.v1.Fault
-	193, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
-	193, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
-	193, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
+	198, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
+	198, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
+	198, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
 	12,  // 4: pharos.v1.BeginTrialResponse.trial:type_name -> pharos.v1.Trial
 	21,  // 5: pharos.v1.BeginTrialResponse.changes:type_name -> pharos.v1.Change
 	23,  // 6: pharos.v1.BeginTrialResponse.nodes:type_name -> pharos.v1.NodeApplied
 	12,  // 7: pharos.v1.EndTrialResponse.trial:type_name -> pharos.v1.Trial
 	12,  // 8: pharos.v1.GetTrialResponse.trial:type_name -> pharos.v1.Trial
 	21,  // 9: pharos.v1.GetTrialResponse.changes:type_name -> pharos.v1.Change
-	110, // 10: pharos.v1.GetTrialResponse.unasked:type_name -> pharos.v1.Unasked
-	194, // 11: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
-	194, // 12: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
-	193, // 13: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
+	115, // 10: pharos.v1.GetTrialResponse.unasked:type_name -> pharos.v1.Unasked
+	199, // 11: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
+	199, // 12: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
+	198, // 13: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
 	13,  // 14: pharos.v1.Trial.figures:type_name -> pharos.v1.TrialFigure
 	14,  // 15: pharos.v1.TrialFigure.canary:type_name -> pharos.v1.TrialMeasure
 	14,  // 16: pharos.v1.TrialFigure.others:type_name -> pharos.v1.TrialMeasure
-	193, // 17: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
-	193, // 18: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
+	198, // 17: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
+	198, // 18: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
 	17,  // 19: pharos.v1.NodeTrialResponse.counts:type_name -> pharos.v1.TrialCounts
 	19,  // 20: pharos.v1.NodeTrialResponse.pools:type_name -> pharos.v1.PoolServers
 	20,  // 21: pharos.v1.NodeTrialResponse.troubles:type_name -> pharos.v1.TrialTrouble
 	18,  // 22: pharos.v1.TrialCounts.latency:type_name -> pharos.v1.TrialBucket
-	193, // 23: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
-	193, // 24: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
-	193, // 25: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
+	198, // 23: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
+	198, // 24: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
+	198, // 25: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
 	21,  // 26: pharos.v1.ApplyResponse.changes:type_name -> pharos.v1.Change
 	23,  // 27: pharos.v1.ApplyResponse.nodes:type_name -> pharos.v1.NodeApplied
-	193, // 28: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
-	193, // 29: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
+	198, // 28: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
+	198, // 29: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
 	30,  // 30: pharos.v1.HistoryResponse.records:type_name -> pharos.v1.HistoryRecord
 	12,  // 31: pharos.v1.HistoryResponse.trial:type_name -> pharos.v1.Trial
 	33,  // 32: pharos.v1.HistoryResponse.drains:type_name -> pharos.v1.AuditRecord
-	194, // 33: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
+	199, // 33: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
 	21,  // 34: pharos.v1.HistoryRecord.changes:type_name -> pharos.v1.Change
-	194, // 35: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
-	193, // 36: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
+	199, // 35: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
+	198, // 36: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
 	33,  // 37: pharos.v1.AuditLogResponse.records:type_name -> pharos.v1.AuditRecord
-	110, // 38: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
-	194, // 39: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
-	194, // 40: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
-	194, // 41: pharos.v1.AuditRecord.until:type_name -> google.protobuf.Timestamp
-	189, // 42: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
-	193, // 43: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
-	190, // 44: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
-	191, // 45: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
-	48,  // 46: pharos.v1.StatusResponse.node:type_name -> pharos.v1.NodeStatusResponse
-	76,  // 47: pharos.v1.StatusResponse.members:type_name -> pharos.v1.Member
-	12,  // 48: pharos.v1.StatusResponse.trial:type_name -> pharos.v1.Trial
-	40,  // 49: pharos.v1.StatusResponse.registry:type_name -> pharos.v1.RegistryStatus
-	194, // 50: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
-	41,  // 51: pharos.v1.RegistryStatus.pools:type_name -> pharos.v1.RegistryPool
-	194, // 52: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
-	42,  // 53: pharos.v1.RegistryPool.waiting:type_name -> pharos.v1.PoolChange
-	194, // 54: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
-	194, // 55: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
-	194, // 56: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
-	57,  // 57: pharos.v1.NodeStatusResponse.vips:type_name -> pharos.v1.VIPStatus
-	60,  // 58: pharos.v1.NodeStatusResponse.sessions:type_name -> pharos.v1.SessionStatus
-	69,  // 59: pharos.v1.NodeStatusResponse.listeners:type_name -> pharos.v1.ListenerStatus
-	70,  // 60: pharos.v1.NodeStatusResponse.pools:type_name -> pharos.v1.PoolStatus
-	54,  // 61: pharos.v1.NodeStatusResponse.steering:type_name -> pharos.v1.SteeringStatus
-	194, // 62: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
-	194, // 63: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
-	49,  // 64: pharos.v1.NodeStatusResponse.certificates:type_name -> pharos.v1.CertificateStatus
-	194, // 65: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
-	194, // 66: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
-	49,  // 67: pharos.v1.ListCertificatesResponse.certificates:type_name -> pharos.v1.CertificateStatus
-	55,  // 68: pharos.v1.SteeringStatus.nodes:type_name -> pharos.v1.SteeringNode
-	194, // 69: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
-	56,  // 70: pharos.v1.VIPStatus.reasons:type_name -> pharos.v1.Reason
-	194, // 71: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
-	58,  // 72: pharos.v1.VIPStatus.arp:type_name -> pharos.v1.ARPStatus
-	194, // 73: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
-	59,  // 74: pharos.v1.ARPStatus.addresses:type_name -> pharos.v1.ARPAddress
-	194, // 75: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
-	61,  // 76: pharos.v1.SessionStatus.bfd:type_name -> pharos.v1.BFDStatus
-	194, // 77: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
-	193, // 78: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
-	193, // 79: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
-	56,  // 80: pharos.v1.Announcement.reasons:type_name -> pharos.v1.Reason
-	65,  // 81: pharos.v1.RoutingResponse.nodes:type_name -> pharos.v1.NodeRoutingResponse
-	60,  // 82: pharos.v1.NodeRoutingResponse.sessions:type_name -> pharos.v1.SessionStatus
-	62,  // 83: pharos.v1.NodeRoutingResponse.announcements:type_name -> pharos.v1.Announcement
-	66,  // 84: pharos.v1.NodeRoutingResponse.brief:type_name -> pharos.v1.BriefRouting
-	67,  // 85: pharos.v1.BriefRouting.reasons:type_name -> pharos.v1.Reasons
-	68,  // 86: pharos.v1.BriefRouting.addresses:type_name -> pharos.v1.AddressRoutes
-	56,  // 87: pharos.v1.Reasons.reasons:type_name -> pharos.v1.Reason
-	71,  // 88: pharos.v1.PoolStatus.servers:type_name -> pharos.v1.ServerStatus
-	194, // 89: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
-	194, // 90: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
-	194, // 91: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
-	72,  // 92: pharos.v1.ServerStatus.addresses:type_name -> pharos.v1.ServerAddress
-	193, // 93: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
-	75,  // 94: pharos.v1.ExplainResponse.nodes:type_name -> pharos.v1.NodeExplanation
-	57,  // 95: pharos.v1.NodeExplanation.vip:type_name -> pharos.v1.VIPStatus
-	60,  // 96: pharos.v1.NodeExplanation.sessions:type_name -> pharos.v1.SessionStatus
-	54,  // 97: pharos.v1.NodeExplanation.steering:type_name -> pharos.v1.SteeringStatus
-	69,  // 98: pharos.v1.NodeExplanation.listeners:type_name -> pharos.v1.ListenerStatus
-	193, // 99: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
-	76,  // 100: pharos.v1.MembersResponse.members:type_name -> pharos.v1.Member
-	193, // 101: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	194, // 102: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
-	85,  // 103: pharos.v1.ListOperatorsResponse.certificates:type_name -> pharos.v1.OperatorCertificate
-	110, // 104: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
-	194, // 105: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
-	194, // 106: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
-	193, // 107: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
-	90,  // 108: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
-	194, // 109: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
-	193, // 110: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
-	95,  // 111: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
-	95,  // 112: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
-	194, // 113: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
-	194, // 114: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
-	194, // 115: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
-	194, // 116: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
-	193, // 117: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
-	193, // 118: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
-	193, // 119: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
-	193, // 120: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
-	193, // 121: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
-	4,   // 122: pharos.v1.ExplainRemovalResponse.outage:type_name -> pharos.v1.Outage
-	110, // 123: pharos.v1.ExplainRemovalResponse.unasked:type_name -> pharos.v1.Unasked
-	108, // 124: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
-	110, // 125: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
-	194, // 126: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
-	109, // 127: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
-	71,  // 128: pharos.v1.ServerOnNode.status:type_name -> pharos.v1.ServerStatus
-	193, // 129: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
-	108, // 130: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
-	23,  // 131: pharos.v1.OperateServersResponse.nodes:type_name -> pharos.v1.NodeApplied
-	110, // 132: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
-	113, // 133: pharos.v1.OperateServersResponse.unhealthy:type_name -> pharos.v1.UnhealthyServer
-	194, // 134: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
-	194, // 135: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
-	192, // 136: pharos.v1.KnownCertificates.nodes:type_name -> pharos.v1.KnownCertificates.NodesEntry
-	129, // 137: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
-	193, // 138: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
-	132, // 139: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
-	194, // 140: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	193, // 141: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
-	194, // 142: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	142, // 143: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
-	110, // 144: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
-	129, // 145: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
-	193, // 146: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
-	193, // 147: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
-	142, // 148: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
-	110, // 149: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
-	194, // 150: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
-	129, // 151: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
-	194, // 152: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
-	194, // 153: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
-	194, // 154: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
-	194, // 155: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
-	194, // 156: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
-	194, // 157: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
-	137, // 158: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
-	138, // 159: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
-	139, // 160: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
-	193, // 161: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
-	150, // 162: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
-	150, // 163: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
-	150, // 164: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
-	194, // 165: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
-	194, // 166: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
-	193, // 167: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
-	154, // 168: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	110, // 169: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
-	154, // 170: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	193, // 171: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
-	157, // 172: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
-	110, // 173: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
-	160, // 174: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
-	158, // 175: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
-	159, // 176: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
-	160, // 177: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
-	194, // 178: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
-	160, // 179: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
-	193, // 180: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
-	193, // 181: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
-	162, // 182: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
-	163, // 183: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
-	194, // 184: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
-	193, // 185: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
-	164, // 186: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
-	164, // 187: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
-	167, // 188: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
-	110, // 189: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
-	168, // 190: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
-	171, // 191: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
-	110, // 192: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
-	172, // 193: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
-	194, // 194: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
-	175, // 195: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
-	110, // 196: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
-	178, // 197: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
-	110, // 198: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
-	179, // 199: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
-	180, // 200: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
-	181, // 201: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
-	182, // 202: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
-	185, // 203: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	110, // 204: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
-	186, // 205: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
-	186, // 206: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
-	185, // 207: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	5,   // 208: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
-	24,  // 209: pharos.v1.Control.Set:input_type -> pharos.v1.SetRequest
-	25,  // 210: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
-	6,   // 211: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
-	8,   // 212: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
-	10,  // 213: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
-	28,  // 214: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
-	31,  // 215: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
-	26,  // 216: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
-	37,  // 217: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
-	45,  // 218: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
-	73,  // 219: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
-	176, // 220: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
-	183, // 221: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
-	63,  // 222: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
-	77,  // 223: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
-	79,  // 224: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
-	81,  // 225: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
-	83,  // 226: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
-	86,  // 227: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
-	88,  // 228: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
-	91,  // 229: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
-	93,  // 230: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
-	96,  // 231: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
-	98,  // 232: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
-	102, // 233: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
-	100, // 234: pharos.v1.Control.ExplainRemoval:input_type -> pharos.v1.ExplainRemovalRequest
-	106, // 235: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
-	111, // 236: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
-	151, // 237: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
-	155, // 238: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
-	144, // 239: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
-	146, // 240: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
-	148, // 241: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
-	165, // 242: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
-	173, // 243: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
-	50,  // 244: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
-	52,  // 245: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
-	169, // 246: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
-	39,  // 247: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
-	43,  // 248: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
-	130, // 249: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
-	133, // 250: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
-	135, // 251: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
-	137, // 252: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
-	138, // 253: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
-	139, // 254: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
-	140, // 255: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
-	104, // 256: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
-	114, // 257: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
-	116, // 258: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
-	127, // 259: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
-	47,  // 260: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
-	63,  // 261: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
-	143, // 262: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
-	15,  // 263: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
-	83,  // 264: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
-	151, // 265: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
-	155, // 266: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
-	176, // 267: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
-	187, // 268: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
-	165, // 269: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
-	173, // 270: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
-	169, // 271: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
-	34,  // 272: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
-	118, // 273: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
-	120, // 274: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
-	122, // 275: pharos.v1.Peer.ExchangeCertificates:input_type -> pharos.v1.KnownCertificates
-	123, // 276: pharos.v1.Peer.ShareCertificates:input_type -> pharos.v1.ShareCertificatesRequest
-	125, // 277: pharos.v1.Peer.Vouch:input_type -> pharos.v1.VouchRequest
-	22,  // 278: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
-	22,  // 279: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
-	36,  // 280: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
-	7,   // 281: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
-	9,   // 282: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
-	11,  // 283: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
-	29,  // 284: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
-	32,  // 285: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
-	27,  // 286: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
-	38,  // 287: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
-	46,  // 288: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
-	74,  // 289: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
-	177, // 290: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
-	184, // 291: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
-	64,  // 292: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
-	78,  // 293: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
-	80,  // 294: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
-	82,  // 295: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
-	84,  // 296: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
-	87,  // 297: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
-	89,  // 298: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
-	92,  // 299: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
-	94,  // 300: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
-	97,  // 301: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
-	99,  // 302: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
-	103, // 303: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
-	101, // 304: pharos.v1.Control.ExplainRemoval:output_type -> pharos.v1.ExplainRemovalResponse
-	107, // 305: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
-	112, // 306: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
-	152, // 307: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
-	156, // 308: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
-	145, // 309: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
-	147, // 310: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
-	149, // 311: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
-	166, // 312: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
-	174, // 313: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
-	51,  // 314: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
-	53,  // 315: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
-	170, // 316: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
-	40,  // 317: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
-	44,  // 318: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
-	131, // 319: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
-	134, // 320: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
-	136, // 321: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
-	142, // 322: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
-	142, // 323: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
-	142, // 324: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
-	141, // 325: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
-	105, // 326: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
-	115, // 327: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
-	117, // 328: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
-	128, // 329: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
-	48,  // 330: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
-	65,  // 331: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
-	142, // 332: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
-	16,  // 333: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
-	84,  // 334: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
-	153, // 335: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
-	161, // 336: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
-	178, // 337: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
-	188, // 338: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
-	167, // 339: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
-	175, // 340: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
-	171, // 341: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
-	35,  // 342: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
-	119, // 343: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
-	121, // 344: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
-	122, // 345: pharos.v1.Peer.ExchangeCertificates:output_type -> pharos.v1.KnownCertificates
-	124, // 346: pharos.v1.Peer.ShareCertificates:output_type -> pharos.v1.ShareCertificatesResponse
-	126, // 347: pharos.v1.Peer.Vouch:output_type -> pharos.v1.VouchResponse
-	278, // [278:348] is the sub-list for method output_type
-	208, // [208:278] is the sub-list for method input_type
-	208, // [208:208] is the sub-list for extension type_name
-	208, // [208:208] is the sub-list for extension extendee
-	0,   // [0:208] is the sub-list for field type_name
+	115, // 38: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
+	199, // 39: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
+	199, // 40: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
+	199, // 41: pharos.v1.AuditRecord.until:type_name -> google.protobuf.Timestamp
+	194, // 42: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
+	198, // 43: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
+	195, // 44: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
+	196, // 45: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
+	199, // 46: pharos.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	199, // 47: pharos.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
+	198, // 48: pharos.v1.LogsRequest.wait:type_name -> google.protobuf.Duration
+	39,  // 49: pharos.v1.LogsResponse.entries:type_name -> pharos.v1.LogEntry
+	38,  // 50: pharos.v1.LogsResponse.gaps:type_name -> pharos.v1.LogGap
+	115, // 51: pharos.v1.LogsResponse.unasked:type_name -> pharos.v1.Unasked
+	199, // 52: pharos.v1.LogGap.until:type_name -> google.protobuf.Timestamp
+	199, // 53: pharos.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
+	198, // 54: pharos.v1.LogEntry.total:type_name -> google.protobuf.Duration
+	39,  // 55: pharos.v1.NodeLogsResponse.entries:type_name -> pharos.v1.LogEntry
+	38,  // 56: pharos.v1.NodeLogsResponse.gaps:type_name -> pharos.v1.LogGap
+	53,  // 57: pharos.v1.StatusResponse.node:type_name -> pharos.v1.NodeStatusResponse
+	81,  // 58: pharos.v1.StatusResponse.members:type_name -> pharos.v1.Member
+	12,  // 59: pharos.v1.StatusResponse.trial:type_name -> pharos.v1.Trial
+	45,  // 60: pharos.v1.StatusResponse.registry:type_name -> pharos.v1.RegistryStatus
+	199, // 61: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
+	46,  // 62: pharos.v1.RegistryStatus.pools:type_name -> pharos.v1.RegistryPool
+	199, // 63: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
+	47,  // 64: pharos.v1.RegistryPool.waiting:type_name -> pharos.v1.PoolChange
+	199, // 65: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
+	199, // 66: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
+	199, // 67: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
+	62,  // 68: pharos.v1.NodeStatusResponse.vips:type_name -> pharos.v1.VIPStatus
+	65,  // 69: pharos.v1.NodeStatusResponse.sessions:type_name -> pharos.v1.SessionStatus
+	74,  // 70: pharos.v1.NodeStatusResponse.listeners:type_name -> pharos.v1.ListenerStatus
+	75,  // 71: pharos.v1.NodeStatusResponse.pools:type_name -> pharos.v1.PoolStatus
+	59,  // 72: pharos.v1.NodeStatusResponse.steering:type_name -> pharos.v1.SteeringStatus
+	199, // 73: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
+	199, // 74: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
+	54,  // 75: pharos.v1.NodeStatusResponse.certificates:type_name -> pharos.v1.CertificateStatus
+	199, // 76: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
+	199, // 77: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
+	54,  // 78: pharos.v1.ListCertificatesResponse.certificates:type_name -> pharos.v1.CertificateStatus
+	60,  // 79: pharos.v1.SteeringStatus.nodes:type_name -> pharos.v1.SteeringNode
+	199, // 80: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
+	61,  // 81: pharos.v1.VIPStatus.reasons:type_name -> pharos.v1.Reason
+	199, // 82: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
+	63,  // 83: pharos.v1.VIPStatus.arp:type_name -> pharos.v1.ARPStatus
+	199, // 84: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
+	64,  // 85: pharos.v1.ARPStatus.addresses:type_name -> pharos.v1.ARPAddress
+	199, // 86: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
+	66,  // 87: pharos.v1.SessionStatus.bfd:type_name -> pharos.v1.BFDStatus
+	199, // 88: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
+	198, // 89: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
+	198, // 90: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
+	61,  // 91: pharos.v1.Announcement.reasons:type_name -> pharos.v1.Reason
+	70,  // 92: pharos.v1.RoutingResponse.nodes:type_name -> pharos.v1.NodeRoutingResponse
+	65,  // 93: pharos.v1.NodeRoutingResponse.sessions:type_name -> pharos.v1.SessionStatus
+	67,  // 94: pharos.v1.NodeRoutingResponse.announcements:type_name -> pharos.v1.Announcement
+	71,  // 95: pharos.v1.NodeRoutingResponse.brief:type_name -> pharos.v1.BriefRouting
+	72,  // 96: pharos.v1.BriefRouting.reasons:type_name -> pharos.v1.Reasons
+	73,  // 97: pharos.v1.BriefRouting.addresses:type_name -> pharos.v1.AddressRoutes
+	61,  // 98: pharos.v1.Reasons.reasons:type_name -> pharos.v1.Reason
+	76,  // 99: pharos.v1.PoolStatus.servers:type_name -> pharos.v1.ServerStatus
+	199, // 100: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
+	199, // 101: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
+	199, // 102: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
+	77,  // 103: pharos.v1.ServerStatus.addresses:type_name -> pharos.v1.ServerAddress
+	198, // 104: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
+	80,  // 105: pharos.v1.ExplainResponse.nodes:type_name -> pharos.v1.NodeExplanation
+	62,  // 106: pharos.v1.NodeExplanation.vip:type_name -> pharos.v1.VIPStatus
+	65,  // 107: pharos.v1.NodeExplanation.sessions:type_name -> pharos.v1.SessionStatus
+	59,  // 108: pharos.v1.NodeExplanation.steering:type_name -> pharos.v1.SteeringStatus
+	74,  // 109: pharos.v1.NodeExplanation.listeners:type_name -> pharos.v1.ListenerStatus
+	198, // 110: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
+	81,  // 111: pharos.v1.MembersResponse.members:type_name -> pharos.v1.Member
+	198, // 112: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	199, // 113: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
+	90,  // 114: pharos.v1.ListOperatorsResponse.certificates:type_name -> pharos.v1.OperatorCertificate
+	115, // 115: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
+	199, // 116: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
+	199, // 117: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
+	198, // 118: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
+	95,  // 119: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
+	199, // 120: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
+	198, // 121: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
+	100, // 122: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
+	100, // 123: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
+	199, // 124: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
+	199, // 125: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
+	199, // 126: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
+	199, // 127: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
+	198, // 128: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
+	198, // 129: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
+	198, // 130: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
+	198, // 131: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
+	198, // 132: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
+	4,   // 133: pharos.v1.ExplainRemovalResponse.outage:type_name -> pharos.v1.Outage
+	115, // 134: pharos.v1.ExplainRemovalResponse.unasked:type_name -> pharos.v1.Unasked
+	113, // 135: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
+	115, // 136: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
+	199, // 137: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
+	114, // 138: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
+	76,  // 139: pharos.v1.ServerOnNode.status:type_name -> pharos.v1.ServerStatus
+	198, // 140: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
+	113, // 141: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
+	23,  // 142: pharos.v1.OperateServersResponse.nodes:type_name -> pharos.v1.NodeApplied
+	115, // 143: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
+	118, // 144: pharos.v1.OperateServersResponse.unhealthy:type_name -> pharos.v1.UnhealthyServer
+	199, // 145: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
+	199, // 146: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
+	197, // 147: pharos.v1.KnownCertificates.nodes:type_name -> pharos.v1.KnownCertificates.NodesEntry
+	134, // 148: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
+	198, // 149: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
+	137, // 150: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
+	199, // 151: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	198, // 152: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
+	199, // 153: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	147, // 154: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
+	115, // 155: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
+	134, // 156: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
+	198, // 157: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
+	198, // 158: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
+	147, // 159: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
+	115, // 160: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
+	199, // 161: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
+	134, // 162: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
+	199, // 163: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
+	199, // 164: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
+	199, // 165: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
+	199, // 166: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
+	199, // 167: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
+	199, // 168: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
+	142, // 169: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
+	143, // 170: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
+	144, // 171: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
+	198, // 172: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
+	155, // 173: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
+	155, // 174: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
+	155, // 175: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
+	199, // 176: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
+	199, // 177: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
+	198, // 178: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
+	159, // 179: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	115, // 180: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
+	159, // 181: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	198, // 182: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
+	162, // 183: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
+	115, // 184: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
+	165, // 185: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
+	163, // 186: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
+	164, // 187: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
+	165, // 188: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
+	199, // 189: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
+	165, // 190: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
+	198, // 191: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
+	198, // 192: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
+	167, // 193: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
+	168, // 194: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
+	199, // 195: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
+	198, // 196: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
+	169, // 197: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
+	169, // 198: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
+	172, // 199: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
+	115, // 200: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
+	173, // 201: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
+	176, // 202: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
+	115, // 203: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
+	177, // 204: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
+	199, // 205: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
+	180, // 206: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
+	115, // 207: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
+	183, // 208: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
+	115, // 209: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
+	184, // 210: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
+	185, // 211: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
+	186, // 212: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
+	187, // 213: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
+	190, // 214: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	115, // 215: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
+	191, // 216: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
+	191, // 217: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
+	190, // 218: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	5,   // 219: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
+	24,  // 220: pharos.v1.Control.Set:input_type -> pharos.v1.SetRequest
+	25,  // 221: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
+	6,   // 222: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
+	8,   // 223: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
+	10,  // 224: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
+	28,  // 225: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
+	31,  // 226: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
+	36,  // 227: pharos.v1.Control.Logs:input_type -> pharos.v1.LogsRequest
+	26,  // 228: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
+	42,  // 229: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
+	50,  // 230: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
+	78,  // 231: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
+	181, // 232: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
+	188, // 233: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
+	68,  // 234: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
+	82,  // 235: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
+	84,  // 236: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
+	86,  // 237: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
+	88,  // 238: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
+	91,  // 239: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
+	93,  // 240: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
+	96,  // 241: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
+	98,  // 242: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
+	101, // 243: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
+	103, // 244: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
+	107, // 245: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
+	105, // 246: pharos.v1.Control.ExplainRemoval:input_type -> pharos.v1.ExplainRemovalRequest
+	111, // 247: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
+	116, // 248: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
+	156, // 249: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
+	160, // 250: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
+	149, // 251: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
+	151, // 252: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
+	153, // 253: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
+	170, // 254: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
+	178, // 255: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
+	55,  // 256: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
+	57,  // 257: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
+	174, // 258: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
+	44,  // 259: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
+	48,  // 260: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
+	135, // 261: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
+	138, // 262: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
+	140, // 263: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
+	142, // 264: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
+	143, // 265: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
+	144, // 266: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
+	145, // 267: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
+	109, // 268: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
+	119, // 269: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
+	121, // 270: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
+	132, // 271: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
+	52,  // 272: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
+	68,  // 273: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
+	148, // 274: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
+	15,  // 275: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
+	88,  // 276: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
+	156, // 277: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
+	160, // 278: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
+	181, // 279: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
+	192, // 280: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
+	170, // 281: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
+	178, // 282: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
+	174, // 283: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
+	34,  // 284: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
+	36,  // 285: pharos.v1.Peer.NodeLogs:input_type -> pharos.v1.LogsRequest
+	123, // 286: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
+	125, // 287: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
+	127, // 288: pharos.v1.Peer.ExchangeCertificates:input_type -> pharos.v1.KnownCertificates
+	128, // 289: pharos.v1.Peer.ShareCertificates:input_type -> pharos.v1.ShareCertificatesRequest
+	130, // 290: pharos.v1.Peer.Vouch:input_type -> pharos.v1.VouchRequest
+	22,  // 291: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
+	22,  // 292: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
+	41,  // 293: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
+	7,   // 294: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
+	9,   // 295: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
+	11,  // 296: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
+	29,  // 297: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
+	32,  // 298: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
+	37,  // 299: pharos.v1.Control.Logs:output_type -> pharos.v1.LogsResponse
+	27,  // 300: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
+	43,  // 301: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
+	51,  // 302: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
+	79,  // 303: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
+	182, // 304: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
+	189, // 305: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
+	69,  // 306: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
+	83,  // 307: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
+	85,  // 308: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
+	87,  // 309: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
+	89,  // 310: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
+	92,  // 311: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
+	94,  // 312: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
+	97,  // 313: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
+	99,  // 314: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
+	102, // 315: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
+	104, // 316: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
+	108, // 317: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
+	106, // 318: pharos.v1.Control.ExplainRemoval:output_type -> pharos.v1.ExplainRemovalResponse
+	112, // 319: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
+	117, // 320: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
+	157, // 321: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
+	161, // 322: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
+	150, // 323: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
+	152, // 324: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
+	154, // 325: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
+	171, // 326: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
+	179, // 327: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
+	56,  // 328: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
+	58,  // 329: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
+	175, // 330: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
+	45,  // 331: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
+	49,  // 332: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
+	136, // 333: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
+	139, // 334: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
+	141, // 335: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
+	147, // 336: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
+	147, // 337: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
+	147, // 338: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
+	146, // 339: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
+	110, // 340: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
+	120, // 341: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
+	122, // 342: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
+	133, // 343: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
+	53,  // 344: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
+	70,  // 345: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
+	147, // 346: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
+	16,  // 347: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
+	89,  // 348: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
+	158, // 349: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
+	166, // 350: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
+	183, // 351: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
+	193, // 352: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
+	172, // 353: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
+	180, // 354: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
+	176, // 355: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
+	35,  // 356: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
+	40,  // 357: pharos.v1.Peer.NodeLogs:output_type -> pharos.v1.NodeLogsResponse
+	124, // 358: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
+	126, // 359: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
+	127, // 360: pharos.v1.Peer.ExchangeCertificates:output_type -> pharos.v1.KnownCertificates
+	129, // 361: pharos.v1.Peer.ShareCertificates:output_type -> pharos.v1.ShareCertificatesResponse
+	131, // 362: pharos.v1.Peer.Vouch:output_type -> pharos.v1.VouchResponse
+	291, // [291:363] is the sub-list for method output_type
+	219, // [219:291] is the sub-list for method input_type
+	219, // [219:219] is the sub-list for extension type_name
+	219, // [219:219] is the sub-list for extension extendee
+	0,   // [0:219] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_pharosv1_pharos_proto_init() }
@@ -14903,18 +15599,18 @@ func file_cluster_api_pharosv1_pharos_proto_init() {
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[24].OneofWrappers = []any{}
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[25].OneofWrappers = []any{}
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[28].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[45].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[62].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[111].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[142].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[183].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[50].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[67].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[116].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[147].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[188].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_pharosv1_pharos_proto_rawDesc), len(file_cluster_api_pharosv1_pharos_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   193,
+			NumMessages:   198,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -29,6 +29,7 @@ const (
 	Control_GetTrial_FullMethodName         = "/pharos.v1.Control/GetTrial"
 	Control_History_FullMethodName          = "/pharos.v1.Control/History"
 	Control_AuditLog_FullMethodName         = "/pharos.v1.Control/AuditLog"
+	Control_Logs_FullMethodName             = "/pharos.v1.Control/Logs"
 	Control_Backup_FullMethodName           = "/pharos.v1.Control/Backup"
 	Control_Status_FullMethodName           = "/pharos.v1.Control/Status"
 	Control_Watch_FullMethodName            = "/pharos.v1.Control/Watch"
@@ -96,6 +97,8 @@ type ControlClient interface {
 	History(ctx context.Context, in *HistoryRequest, opts ...grpc.CallOption) (*HistoryResponse, error)
 	// AuditLog lists who did what on the nodes: changes, refusals and logins.
 	AuditLog(ctx context.Context, in *AuditLogRequest, opts ...grpc.CallOption) (*AuditLogResponse, error)
+	// Logs lists recent requests and connections of all live nodes, which keep them in memory.
+	Logs(ctx context.Context, in *LogsRequest, opts ...grpc.CallOption) (*LogsResponse, error)
 	// Backup returns the state of the cluster.
 	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (*BackupResponse, error)
 	// Status returns the state of the asked node, and its view of the other nodes.
@@ -286,6 +289,16 @@ func (c *controlClient) AuditLog(ctx context.Context, in *AuditLogRequest, opts 
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(AuditLogResponse)
 	err := c.cc.Invoke(ctx, Control_AuditLog_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) Logs(ctx context.Context, in *LogsRequest, opts ...grpc.CallOption) (*LogsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(LogsResponse)
+	err := c.cc.Invoke(ctx, Control_Logs_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -726,6 +739,8 @@ type ControlServer interface {
 	History(context.Context, *HistoryRequest) (*HistoryResponse, error)
 	// AuditLog lists who did what on the nodes: changes, refusals and logins.
 	AuditLog(context.Context, *AuditLogRequest) (*AuditLogResponse, error)
+	// Logs lists recent requests and connections of all live nodes, which keep them in memory.
+	Logs(context.Context, *LogsRequest) (*LogsResponse, error)
 	// Backup returns the state of the cluster.
 	Backup(context.Context, *BackupRequest) (*BackupResponse, error)
 	// Status returns the state of the asked node, and its view of the other nodes.
@@ -865,6 +880,9 @@ func (UnimplementedControlServer) History(context.Context, *HistoryRequest) (*Hi
 }
 func (UnimplementedControlServer) AuditLog(context.Context, *AuditLogRequest) (*AuditLogResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method AuditLog not implemented")
+}
+func (UnimplementedControlServer) Logs(context.Context, *LogsRequest) (*LogsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Logs not implemented")
 }
 func (UnimplementedControlServer) Backup(context.Context, *BackupRequest) (*BackupResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Backup not implemented")
@@ -1147,6 +1165,24 @@ func _Control_AuditLog_Handler(srv interface{}, ctx context.Context, dec func(in
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ControlServer).AuditLog(ctx, req.(*AuditLogRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_Logs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(LogsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).Logs(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_Logs_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).Logs(ctx, req.(*LogsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1904,6 +1940,10 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Control_AuditLog_Handler,
 		},
 		{
+			MethodName: "Logs",
+			Handler:    _Control_Logs_Handler,
+		},
+		{
 			MethodName: "Backup",
 			Handler:    _Control_Backup_Handler,
 		},
@@ -2088,6 +2128,7 @@ const (
 	Peer_NodePurge_FullMethodName            = "/pharos.v1.Peer/NodePurge"
 	Peer_NodeWAFReport_FullMethodName        = "/pharos.v1.Peer/NodeWAFReport"
 	Peer_NodeAudit_FullMethodName            = "/pharos.v1.Peer/NodeAudit"
+	Peer_NodeLogs_FullMethodName             = "/pharos.v1.Peer/NodeLogs"
 	Peer_Build_FullMethodName                = "/pharos.v1.Peer/Build"
 	Peer_Standing_FullMethodName             = "/pharos.v1.Peer/Standing"
 	Peer_ExchangeCertificates_FullMethodName = "/pharos.v1.Peer/ExchangeCertificates"
@@ -2140,6 +2181,8 @@ type PeerClient interface {
 	NodeWAFReport(ctx context.Context, in *WAFReportRequest, opts ...grpc.CallOption) (*NodeWAFReportResponse, error)
 	// NodeAudit returns records of the asked node's audit log, and of its copies of others'.
 	NodeAudit(ctx context.Context, in *NodeAuditRequest, opts ...grpc.CallOption) (*NodeAuditResponse, error)
+	// NodeLogs is the asked node's part of Control.Logs. It does not wait.
+	NodeLogs(ctx context.Context, in *LogsRequest, opts ...grpc.CallOption) (*NodeLogsResponse, error)
 	// Build says what the asked node's build can read of the cluster's log.
 	Build(ctx context.Context, in *BuildRequest, opts ...grpc.CallOption) (*BuildResponse, error)
 	// Standing says whether the cluster has gone on without the caller, which may be no member.
@@ -2331,6 +2374,16 @@ func (c *peerClient) NodeAudit(ctx context.Context, in *NodeAuditRequest, opts .
 	return out, nil
 }
 
+func (c *peerClient) NodeLogs(ctx context.Context, in *LogsRequest, opts ...grpc.CallOption) (*NodeLogsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(NodeLogsResponse)
+	err := c.cc.Invoke(ctx, Peer_NodeLogs_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *peerClient) Build(ctx context.Context, in *BuildRequest, opts ...grpc.CallOption) (*BuildResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(BuildResponse)
@@ -2426,6 +2479,8 @@ type PeerServer interface {
 	NodeWAFReport(context.Context, *WAFReportRequest) (*NodeWAFReportResponse, error)
 	// NodeAudit returns records of the asked node's audit log, and of its copies of others'.
 	NodeAudit(context.Context, *NodeAuditRequest) (*NodeAuditResponse, error)
+	// NodeLogs is the asked node's part of Control.Logs. It does not wait.
+	NodeLogs(context.Context, *LogsRequest) (*NodeLogsResponse, error)
 	// Build says what the asked node's build can read of the cluster's log.
 	Build(context.Context, *BuildRequest) (*BuildResponse, error)
 	// Standing says whether the cluster has gone on without the caller, which may be no member.
@@ -2497,6 +2552,9 @@ func (UnimplementedPeerServer) NodeWAFReport(context.Context, *WAFReportRequest)
 }
 func (UnimplementedPeerServer) NodeAudit(context.Context, *NodeAuditRequest) (*NodeAuditResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method NodeAudit not implemented")
+}
+func (UnimplementedPeerServer) NodeLogs(context.Context, *LogsRequest) (*NodeLogsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method NodeLogs not implemented")
 }
 func (UnimplementedPeerServer) Build(context.Context, *BuildRequest) (*BuildResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Build not implemented")
@@ -2840,6 +2898,24 @@ func _Peer_NodeAudit_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Peer_NodeLogs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(LogsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).NodeLogs(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_NodeLogs_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).NodeLogs(ctx, req.(*LogsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Peer_Build_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(BuildRequest)
 	if err := dec(in); err != nil {
@@ -3004,6 +3080,10 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "NodeAudit",
 			Handler:    _Peer_NodeAudit_Handler,
+		},
+		{
+			MethodName: "NodeLogs",
+			Handler:    _Peer_NodeLogs_Handler,
 		},
 		{
 			MethodName: "Build",
