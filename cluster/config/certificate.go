@@ -14,8 +14,10 @@ import (
 // Certificate is a TLS certificate that listeners present to clients, or pools to servers. Set `chain` and `key`, or
 // `acme`, or `files`.
 type Certificate struct {
-	Name  string `json:"name" required:"true" format:"name"` // the name by which listeners and pools refer to the certificate
-	Chain string `json:"chain" format:"chain" max:"65536"`   // the certificate chain in PEM: the leaf first, then its intermediates in order
+	Name string `json:"name" required:"true" format:"name"` // the name by which listeners and pools refer to the certificate
+	// Owner is the owner of the certificate, as `pharos get` shows it. Documents leave it out: `apply --owner` sets it.
+	Owner string `json:"owner" ref:"owners"`
+	Chain string `json:"chain" format:"chain" max:"65536"` // the certificate chain in PEM: the leaf first, then its intermediates in order
 	// Key is the leaf's private key, in PEM or sealed ("sealed:v1:...").
 	Key  Secret `json:"key" max:"65536"`
 	OCSP []byte `json:"ocsp" max:"16384"` // the response for OCSP stapling (RFC 6960), as base64 of its DER; default: none

@@ -24,6 +24,7 @@ type Config struct {
 	Certificates []Certificate `json:"certificates" empty:"ok" max:"1000"` // the TLS certificates of listeners and pools
 	Listeners    []Listener    `json:"listeners" empty:"ok"`               // the ports of the VIPs (frontends), and how their traffic is handled
 	Pools        []Pool        `json:"pools" empty:"ok"`                   // the groups of backend servers (upstreams)
+	Owners       []Owner       `json:"owners" empty:"ok" max:"1000"`       // the teams and controllers that have documents of their own, and what each may use
 	// Steering forwards packets to the node that owns their connection when a router sends them to a different node, as
 	// after an ECMP rehash. Default: on.
 	Steering *Steering `json:"steering" null:"write {} for the defaults, or remove it, which means the same"`
@@ -99,7 +100,8 @@ func (c Config) Clone() Config { return schema.DeepCopy(c) }
 // returns false, they may still be equal.
 func (c Config) Is(other Config) bool {
 	return objects.SameList(c.VIPs, other.VIPs) && objects.SameList(c.Neighbors, other.Neighbors) && objects.SameList(c.Certificates, other.Certificates) &&
-		objects.SameList(c.Listeners, other.Listeners) && objects.SameList(c.Pools, other.Pools) && c.Steering == other.Steering && c.History == other.History && c.Registry == other.Registry &&
+		objects.SameList(c.Listeners, other.Listeners) && objects.SameList(c.Pools, other.Pools) && objects.SameList(c.Owners, other.Owners) &&
+		c.Steering == other.Steering && c.History == other.History && c.Registry == other.Registry &&
 		c.AccessLog == other.AccessLog && c.Tracing == other.Tracing
 }
 
@@ -107,7 +109,7 @@ func (c Config) Is(other Config) bool {
 // and makes comparisons of the two quick.
 func (c Config) Sharing(other Config) Config {
 	c.VIPs, c.Neighbors = objects.Share(other.VIPs, c.VIPs), objects.Share(other.Neighbors, c.Neighbors)
-	c.Certificates = objects.Share(other.Certificates, c.Certificates)
+	c.Certificates, c.Owners = objects.Share(other.Certificates, c.Certificates), objects.Share(other.Owners, c.Owners)
 	c.Listeners, c.Pools = objects.Share(other.Listeners, c.Listeners), objects.Share(other.Pools, c.Pools)
 	return c
 }

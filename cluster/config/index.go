@@ -13,6 +13,8 @@ import (
 type Index struct {
 	config                 Config
 	vips, listeners, pools func() map[string]int
+	certificates           func() map[string]int
+	routeOwners            func() map[string]string
 	poolUsers              func() map[string]int // how many listeners use each pool
 }
 
@@ -20,6 +22,7 @@ type Index struct {
 func (c Config) Index() *Index {
 	return &Index{
 		config: c, vips: lazyIndexes(c.VIPs), listeners: lazyIndexes(c.Listeners), pools: lazyIndexes(c.Pools),
+		certificates: lazyIndexes(c.Certificates), routeOwners: sync.OnceValue(c.routeOwners),
 		poolUsers: sync.OnceValue(func() map[string]int {
 			users := map[string]int{}
 			for i := range c.Listeners {

@@ -75,6 +75,8 @@ func (c Config) marshal(known generations) (b []string, next cacheTable, fresh b
 			b, added, err = appendList(b, f.Key, c.Listeners, known, next)
 		case "pools":
 			b, added, err = appendList(b, f.Key, c.Pools, known, next)
+		case "owners":
+			b, added, err = appendList(b, f.Key, c.Owners, known, next)
 		default:
 			var text []byte
 			text, err = yamldoc.AppendJSON(nil, schema.EncodeValue(value, f))

@@ -187,6 +187,8 @@ func scanConfig(s *yamldoc.JSONScanner) (Config, bool) {
 			is, ok = readList(s, key, &c.Listeners, func(c Config) []Listener { return c.Listeners }, known, next)
 		case "pools":
 			is, ok = readList(s, key, &c.Pools, func(c Config) []Pool { return c.Pools }, known, next)
+		case "owners":
+			is, ok = readList(s, key, &c.Owners, func(c Config) []Owner { return c.Owners }, known, next)
 		default:
 			f := schema.Of(reflect.TypeFor[Config]()).ByKey[key]
 			section, err := readConfig(enclosed(name, s.Value(), ""))

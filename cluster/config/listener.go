@@ -35,7 +35,9 @@ func (p Protocol) known() bool {
 // Listener is a frontend: it accepts connections on one port of a VIP, on each of its addresses. Two listeners cannot
 // share a port of a VIP, unless exactly one of them is udp.
 type Listener struct {
-	Name     string   `json:"name" required:"true" format:"name"`                                      // the listener's name in commands, logs and metrics
+	Name string `json:"name" required:"true" format:"name"` // the listener's name in commands, logs and metrics
+	// Owner is the owner of the listener, as `pharos get` shows it. Documents leave it out: `apply --owner` sets it.
+	Owner    string   `json:"owner" ref:"owners"`
 	VIP      string   `json:"vip" required:"true" ref:"vips"`                                          // the VIP to listen on
 	Port     uint16   `json:"port" required:"true" range:"1..65535"`                                   // the port to listen on
 	Protocol Protocol `json:"protocol" required:"true" words:"tcp udp tls http https" role:"protocol"` // the protocol that clients use

@@ -34,7 +34,9 @@ const (
 
 // Pool is a group of backend servers that do the same work: a backend in HAProxy, or an upstream in nginx.
 type Pool struct {
-	Name        string       `json:"name" required:"true" format:"name"`                                                                                                                                     // the name by which listeners, routes and commands refer to the pool
+	Name string `json:"name" required:"true" format:"name"` // the name by which listeners, routes and commands refer to the pool
+	// Owner is the owner of the pool, as `pharos get` shows it. Documents leave it out: `apply --owner` sets it.
+	Owner       string       `json:"owner" ref:"owners"`
 	Balance     Balance      `json:"balance" default:"round_robin" filled:"true" words:"round_robin least_conn source_hash uri_hash header_hash cookie_hash query_hash random latency first active_passive"` // the load balancing algorithm
 	Hash        Hash         `json:"hash"`                                                                                                                                                                   // the settings for consistent hashing, with the hash algorithms of `balance`
 	HealthCheck *HealthCheck `json:"health_check" null:"write {} for a TCP check with the defaults, or remove it for no check"`                                                                              // an active health check of each server; default: none, so servers count as healthy

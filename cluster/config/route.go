@@ -21,6 +21,8 @@ import (
 // lower max_body, and a `respond` with status 400 or above. `pharos docs access` explains when they also apply to other routes.
 type Route struct {
 	Name string `json:"name" required:"true" format:"name"` // the route's name in commands, logs and metrics, which is unique in its listener
+	// Owner is the owner of the route, as `pharos get` shows it. Documents leave it out: `apply --owner` sets it.
+	Owner string `json:"owner" ref:"owners"`
 
 	// Hosts are the virtual hosts to match: names, IP addresses (IPv6 in brackets), or wildcards such as *.example.com,
 	// which match one label or more. Write `host` for a single one.

@@ -47,7 +47,7 @@ func (c *Checker) Changed(one Config) {
 	relations{c, one}.forwarding()
 }
 
-// Network checks the VIPs and the neighbors.
+// Network checks the VIPs, the neighbors and the grants.
 func (c *Checker) Network(cfg Config) {
 	c.withCredentials(Config{VIPs: cfg.VIPs}, func(cfg Config) {
 		c.section("vips", cfg)
@@ -55,6 +55,7 @@ func (c *Checker) Network(cfg Config) {
 	})
 	c.section("neighbors", cfg)
 	checkNeighbors(c, cfg.Neighbors)
+	c.section("owners", cfg)
 }
 
 // objects checks each certificate, pool and listener by itself.

@@ -12,6 +12,7 @@ import (
 type Note struct {
 	From    string `json:"from,omitempty"`    // the address that the caller had
 	Comment string `json:"comment,omitempty"` // the caller's own words
+	Owner   string `json:"owner,omitempty"`   // whose objects change; empty: the platform's
 	// Keep is how many records the history may have afterwards; 0: it is deleted. The leader counts
 	// them, since the limits are about the time and the memory that they take.
 	Keep int `json:"keep"`
@@ -29,6 +30,7 @@ type Record struct {
 	By       string    `json:"by,omitempty"`
 	From     string    `json:"from,omitempty"`
 	Comment  string    `json:"comment,omitempty"`
+	Owner    string    `json:"owner,omitempty"`
 	Size     int       `json:"size,omitempty"`
 	// Undo makes the configuration before the change from the one after it; nil: the configuration
 	// did not change.
@@ -59,7 +61,7 @@ func (s State) record(next State, c Command, at time.Time) State {
 	}
 	keep := len(s.History) + 1
 	if n := c.Note; n != nil {
-		r.From, r.Comment, r.Size, keep = n.From, n.Comment, n.Size, n.Keep
+		r.From, r.Comment, r.Owner, r.Size, keep = n.From, n.Comment, n.Owner, n.Size, n.Keep
 	}
 	all := append(s.History[:len(s.History):len(s.History)], r)
 	next.History = all[len(all)-min(max(keep, 0), len(all)):]

@@ -71,6 +71,7 @@ type Caller struct {
 	Operator bool        // true for an operator or a token, false for a node
 	Token    bool        // true if the caller has shown a token
 	Role     Role        // role of an operator
+	Owner    string      // the only owner on whose objects a token acts; empty: all
 	Key      fsm.KeyHash // key of a node
 	// Issued is when an operator's certificate was created, rounded down to the second. Until
 	// is when it expires.

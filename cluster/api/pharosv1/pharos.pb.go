@@ -301,7 +301,10 @@ type ApplyRequest struct {
 	OfVersion *uint64 `protobuf:"varint,9,opt,name=of_version,json=ofVersion,proto3,oneof" json:"of_version,omitempty"`
 	// force takes a document that names an older version in its first line, although it would undo
 	// what somebody else has changed since.
-	Force         bool `protobuf:"varint,10,opt,name=force,proto3" json:"force,omitempty"`
+	Force bool `protobuf:"varint,10,opt,name=force,proto3" json:"force,omitempty"`
+	// owner replaces only that owner's objects. Empty: those without an owner. Here and in all other
+	// requests, a token with an owner sets it. With owners, only changes by the same one conflict with base.
+	Owner         string `protobuf:"bytes,11,opt,name=owner,proto3" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -406,6 +409,13 @@ func (x *ApplyRequest) GetForce() bool {
 	return false
 }
 
+func (x *ApplyRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 type BeginTrialRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// These are the same as in ApplyRequest.
@@ -422,7 +432,8 @@ type BeginTrialRequest struct {
 	// canary: one node runs the configuration, and it is kept unless that node does worse than the
 	// others. Otherwise all nodes run it, and it is kept only if EndTrial says so.
 	Canary        bool   `protobuf:"varint,12,opt,name=canary,proto3" json:"canary,omitempty"`
-	Node          string `protobuf:"bytes,13,opt,name=node,proto3" json:"node,omitempty"` // the canary node; empty: the cluster chooses one
+	Node          string `protobuf:"bytes,13,opt,name=node,proto3" json:"node,omitempty"`   // the canary node; empty: the cluster chooses one
+	Owner         string `protobuf:"bytes,14,opt,name=owner,proto3" json:"owner,omitempty"` // as in ApplyRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -537,6 +548,13 @@ func (x *BeginTrialRequest) GetCanary() bool {
 func (x *BeginTrialRequest) GetNode() string {
 	if x != nil {
 		return x.Node
+	}
+	return ""
+}
+
+func (x *BeginTrialRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
 	}
 	return ""
 }
@@ -1674,6 +1692,7 @@ type SetRequest struct {
 	WaitTimeout   *durationpb.Duration `protobuf:"bytes,7,opt,name=wait_timeout,json=waitTimeout,proto3" json:"wait_timeout,omitempty"`
 	Comment       string               `protobuf:"bytes,8,opt,name=comment,proto3" json:"comment,omitempty"`
 	Force         bool                 `protobuf:"varint,9,opt,name=force,proto3" json:"force,omitempty"` // make the change even if it takes the last usable server out of a pool: see Outage
+	Owner         string               `protobuf:"bytes,10,opt,name=owner,proto3" json:"owner,omitempty"` // as in ApplyRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1771,6 +1790,13 @@ func (x *SetRequest) GetForce() bool {
 	return false
 }
 
+func (x *SetRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 type GetRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Document bool                   `protobuf:"varint,1,opt,name=document,proto3" json:"document,omitempty"` // the answer is wanted as a document
@@ -1780,6 +1806,8 @@ type GetRequest struct {
 	// and a document is always whole.
 	Kind          string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	Name          string `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	Owner         string `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"`                           // whose document is wanted; empty: the platform's
+	AllOwners     bool   `protobuf:"varint,6,opt,name=all_owners,json=allOwners,proto3" json:"all_owners,omitempty"` // without owner: adds the objects of all owners to the platform's
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1840,6 +1868,20 @@ func (x *GetRequest) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *GetRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *GetRequest) GetAllOwners() bool {
+	if x != nil {
+		return x.AllOwners
+	}
+	return false
 }
 
 type BackupRequest struct {
@@ -1931,6 +1973,7 @@ type HistoryRequest struct {
 	// These do the same as limit and before_revision, in the form that all long lists have.
 	PageSize      int32  `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	PageToken     string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	Owner         string `protobuf:"bytes,6,opt,name=owner,proto3" json:"owner,omitempty"` // only the changes of this owner's objects; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1996,6 +2039,13 @@ func (x *HistoryRequest) GetPageSize() int32 {
 func (x *HistoryRequest) GetPageToken() string {
 	if x != nil {
 		return x.PageToken
+	}
+	return ""
+}
+
+func (x *HistoryRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
 	}
 	return ""
 }
@@ -2095,6 +2145,7 @@ type HistoryRecord struct {
 	From          string                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"` // the caller's address
 	Comment       string                 `protobuf:"bytes,6,opt,name=comment,proto3" json:"comment,omitempty"`
 	Changes       []*Change              `protobuf:"bytes,7,rep,name=changes,proto3" json:"changes,omitempty"`
+	Owner         string                 `protobuf:"bytes,8,opt,name=owner,proto3" json:"owner,omitempty"` // whose objects were changed; empty: the platform's
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2176,6 +2227,13 @@ func (x *HistoryRecord) GetChanges() []*Change {
 		return x.Changes
 	}
 	return nil
+}
+
+func (x *HistoryRecord) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 // AuditLogRequest says which records are wanted. A field that is not set matches all records.
@@ -3259,6 +3317,7 @@ type GetResponse struct {
 	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	ConfigJson    []byte                 `protobuf:"bytes,2,opt,name=config_json,json=configJson,proto3" json:"config_json,omitempty"` // registry.Config; empty if there is a document
 	Document      []byte                 `protobuf:"bytes,3,opt,name=document,proto3" json:"document,omitempty"`                       // YAML, if it was asked for
+	Owner         string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`                             // that of the request
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3312,6 +3371,13 @@ func (x *GetResponse) GetDocument() []byte {
 		return x.Document
 	}
 	return nil
+}
+
+func (x *GetResponse) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 type StatusRequest struct {
@@ -13374,7 +13440,8 @@ type CompareRequestsRequest struct {
 	Document []byte                 `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"` // YAML
 	// of_version takes the configuration that this version had, in place of a document.
 	OfVersion     *uint64 `protobuf:"varint,3,opt,name=of_version,json=ofVersion,proto3,oneof" json:"of_version,omitempty"`
-	Node          string  `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"` // empty: all
+	Node          string  `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`   // empty: all
+	Owner         string  `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"` // as in ApplyRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13433,6 +13500,13 @@ func (x *CompareRequestsRequest) GetOfVersion() uint64 {
 func (x *CompareRequestsRequest) GetNode() string {
 	if x != nil {
 		return x.Node
+	}
+	return ""
+}
+
+func (x *CompareRequestsRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
 	}
 	return ""
 }
@@ -13805,7 +13879,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\tUncertain\"2\n" +
 	"\x06Outage\x12\x12\n" +
 	"\x04vips\x18\x01 \x03(\tR\x04vips\x12\x14\n" +
-	"\x05pools\x18\x02 \x03(\tR\x05pools\"\xcf\x02\n" +
+	"\x05pools\x18\x02 \x03(\tR\x05pools\"\xe5\x02\n" +
 	"\fApplyRequest\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x1a\n" +
 	"\bdocument\x18\x02 \x01(\fR\bdocument\x12\x17\n" +
@@ -13819,9 +13893,10 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\n" +
 	"of_version\x18\t \x01(\x04H\x01R\tofVersion\x88\x01\x01\x12\x14\n" +
 	"\x05force\x18\n" +
-	" \x01(\bR\x05forceB\a\n" +
+	" \x01(\bR\x05force\x12\x14\n" +
+	"\x05owner\x18\v \x01(\tR\x05ownerB\a\n" +
 	"\x05_baseB\r\n" +
-	"\v_of_version\"\x99\x03\n" +
+	"\v_of_version\"\xaf\x03\n" +
 	"\x11BeginTrialRequest\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x1a\n" +
 	"\bdocument\x18\x02 \x01(\fR\bdocument\x12\x17\n" +
@@ -13837,7 +13912,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	" \x01(\bR\x05force\x12+\n" +
 	"\x03for\x18\v \x01(\v2\x19.google.protobuf.DurationR\x03for\x12\x16\n" +
 	"\x06canary\x18\f \x01(\bR\x06canary\x12\x12\n" +
-	"\x04node\x18\r \x01(\tR\x04nodeB\a\n" +
+	"\x04node\x18\r \x01(\tR\x04node\x12\x14\n" +
+	"\x05owner\x18\x0e \x01(\tR\x05ownerB\a\n" +
 	"\x05_baseB\r\n" +
 	"\v_of_version\"\xb3\x01\n" +
 	"\x12BeginTrialResponse\x12&\n" +
@@ -13920,7 +13996,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aapplied\x18\x02 \x01(\bR\aapplied\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12-\n" +
-	"\x04took\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04took\"\x8a\x02\n" +
+	"\x04took\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04took\"\xa0\x02\n" +
 	"\n" +
 	"SetRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x19\n" +
@@ -13931,26 +14007,32 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x04wait\x18\x06 \x01(\bR\x04wait\x12<\n" +
 	"\fwait_timeout\x18\a \x01(\v2\x19.google.protobuf.DurationR\vwaitTimeout\x12\x18\n" +
 	"\acomment\x18\b \x01(\tR\acomment\x12\x14\n" +
-	"\x05force\x18\t \x01(\bR\x05forceB\b\n" +
-	"\x06_value\"{\n" +
+	"\x05force\x18\t \x01(\bR\x05force\x12\x14\n" +
+	"\x05owner\x18\n" +
+	" \x01(\tR\x05ownerB\b\n" +
+	"\x06_value\"\xb0\x01\n" +
 	"\n" +
 	"GetRequest\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\bR\bdocument\x12\x1d\n" +
 	"\aversion\x18\x02 \x01(\x04H\x00R\aversion\x88\x01\x01\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x12\n" +
-	"\x04name\x18\x04 \x01(\tR\x04nameB\n" +
+	"\x04name\x18\x04 \x01(\tR\x04name\x12\x14\n" +
+	"\x05owner\x18\x05 \x01(\tR\x05owner\x12\x1d\n" +
+	"\n" +
+	"all_owners\x18\x06 \x01(\bR\tallOwnersB\n" +
 	"\n" +
 	"\b_version\"\x0f\n" +
 	"\rBackupRequest\"&\n" +
 	"\x0eBackupResponse\x12\x14\n" +
-	"\x05state\x18\x01 \x01(\fR\x05state\"\xb6\x01\n" +
+	"\x05state\x18\x01 \x01(\fR\x05state\"\xcc\x01\n" +
 	"\x0eHistoryRequest\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\x05R\x05limit\x12'\n" +
 	"\x0fbefore_revision\x18\x02 \x01(\x04R\x0ebeforeRevision\x12\x1d\n" +
 	"\aversion\x18\x03 \x01(\x04H\x00R\aversion\x88\x01\x01\x12\x1b\n" +
 	"\tpage_size\x18\x04 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x05 \x01(\tR\tpageTokenB\n" +
+	"page_token\x18\x05 \x01(\tR\tpageToken\x12\x14\n" +
+	"\x05owner\x18\x06 \x01(\tR\x05ownerB\n" +
 	"\n" +
 	"\b_version\"\x86\x02\n" +
 	"\x0fHistoryResponse\x122\n" +
@@ -13959,7 +14041,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12&\n" +
 	"\x05trial\x18\x04 \x01(\v2\x10.pharos.v1.TrialR\x05trial\x12&\n" +
 	"\x0fnext_page_token\x18\x05 \x01(\tR\rnextPageToken\x12.\n" +
-	"\x06drains\x18\x06 \x03(\v2\x16.pharos.v1.AuditRecordR\x06drains\"\xe0\x01\n" +
+	"\x06drains\x18\x06 \x03(\v2\x16.pharos.v1.AuditRecordR\x06drains\"\xf6\x01\n" +
 	"\rHistoryRecord\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12.\n" +
@@ -13967,7 +14049,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x02by\x18\x04 \x01(\tR\x02by\x12\x12\n" +
 	"\x04from\x18\x05 \x01(\tR\x04from\x12\x18\n" +
 	"\acomment\x18\x06 \x01(\tR\acomment\x12+\n" +
-	"\achanges\x18\a \x03(\v2\x11.pharos.v1.ChangeR\achanges\"\x8e\x02\n" +
+	"\achanges\x18\a \x03(\v2\x11.pharos.v1.ChangeR\achanges\x12\x14\n" +
+	"\x05owner\x18\b \x01(\tR\x05owner\"\x8e\x02\n" +
 	"\x0fAuditLogRequest\x120\n" +
 	"\x05since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x0e\n" +
@@ -14083,12 +14166,13 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\tpositions\x18\x02 \x03(\tR\tpositions\x12\x12\n" +
 	"\x04next\x18\x03 \x01(\tR\x04next\x12\x12\n" +
 	"\x04more\x18\x04 \x01(\bR\x04more\x12%\n" +
-	"\x04gaps\x18\x05 \x03(\v2\x11.pharos.v1.LogGapR\x04gaps\"d\n" +
+	"\x04gaps\x18\x05 \x03(\v2\x11.pharos.v1.LogGapR\x04gaps\"z\n" +
 	"\vGetResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1f\n" +
 	"\vconfig_json\x18\x02 \x01(\fR\n" +
 	"configJson\x12\x1a\n" +
-	"\bdocument\x18\x03 \x01(\fR\bdocument\"\x0f\n" +
+	"\bdocument\x18\x03 \x01(\fR\bdocument\x12\x14\n" +
+	"\x05owner\x18\x04 \x01(\tR\x05owner\"\x0f\n" +
 	"\rStatusRequest\"\x81\x02\n" +
 	"\x0eStatusResponse\x121\n" +
 	"\x04node\x18\x01 \x01(\v2\x1d.pharos.v1.NodeStatusResponseR\x04node\x12+\n" +
@@ -14882,13 +14966,14 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05share\x18\x03 \x01(\x01R\x05share\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x8f\x01\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xa5\x01\n" +
 	"\x16CompareRequestsRequest\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x1a\n" +
 	"\bdocument\x18\x02 \x01(\fR\bdocument\x12\"\n" +
 	"\n" +
 	"of_version\x18\x03 \x01(\x04H\x00R\tofVersion\x88\x01\x01\x12\x12\n" +
-	"\x04node\x18\x04 \x01(\tR\x04nodeB\r\n" +
+	"\x04node\x18\x04 \x01(\tR\x04node\x12\x14\n" +
+	"\x05owner\x18\x05 \x01(\tR\x05ownerB\r\n" +
 	"\v_of_version\"\x91\x01\n" +
 	"\x17CompareRequestsResponse\x12,\n" +
 	"\x05moves\x18\x01 \x03(\v2\x16.pharos.v1.RequestMoveR\x05moves\x12\x1a\n" +

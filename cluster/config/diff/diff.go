@@ -23,6 +23,7 @@ const (
 	KindRoute       = "route"
 	KindPool        = "pool"
 	KindServer      = "server"
+	KindOwner       = "owner"
 	KindSteering    = "steering"
 	KindHistory     = "history"
 	KindRegistry    = "registry"
@@ -47,7 +48,7 @@ type Change struct {
 }
 
 // Changes returns the changes from one valid configuration to another. They are sorted by kind, in
-// the order vip, neighbor, certificate, listener, route, pool, server, steering, history, registry,
+// the order vip, neighbor, certificate, listener, route, pool, server, owner, steering, history, registry,
 // access_log, tracing, and then by name. Objects are identified by their names, so a new name gives a removal and an addition.
 // The order of objects in the document makes no difference, except for routes, and for those
 // servers whose order decides where traffic goes.
@@ -62,7 +63,7 @@ func changes(from, to config.Config, servers map[string]string) []Change {
 	from, to = withoutEqualChildren(from, to)
 	before, after := objectsOf(withMaskedCredentials(from)), objectsOf(withMaskedCredentials(to))
 	var all [][]Change
-	for _, kind := range []string{KindVIP, KindNeighbor, KindCertificate, KindListener, KindRoute, KindPool, KindServer, KindSteering, KindHistory, KindRegistry, KindAccessLog, KindTracing} {
+	for _, kind := range []string{KindVIP, KindNeighbor, KindCertificate, KindListener, KindRoute, KindPool, KindServer, KindOwner, KindSteering, KindHistory, KindRegistry, KindAccessLog, KindTracing} {
 		changes := diffKind(kind, before[kind], after[kind])
 		switch kind {
 		case KindListener:
@@ -83,6 +84,7 @@ func withoutSharedObjects(from, to config.Config) (config.Config, config.Config)
 	from.Certificates, to.Certificates = objects.Unshared(from.Certificates, to.Certificates)
 	from.Listeners, to.Listeners = objects.Unshared(from.Listeners, to.Listeners)
 	from.Pools, to.Pools = objects.Unshared(from.Pools, to.Pools)
+	from.Owners, to.Owners = objects.Unshared(from.Owners, to.Owners)
 	return from, to
 }
 
@@ -154,6 +156,9 @@ func objectsOf(c config.Config) map[string][]object {
 		}
 		p.Servers = nil // p is a copy
 		add(KindPool, p.Name, p)
+	}
+	for _, o := range c.Owners {
+		add(KindOwner, o.Name, o)
 	}
 	add(KindSteering, config.SteeringName, c.EffectiveSteering())
 	add(KindHistory, config.HistoryName, c.EffectiveHistory())

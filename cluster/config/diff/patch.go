@@ -22,6 +22,7 @@ type Patch struct {
 	Certificates []Run `json:"certificates,omitempty"`
 	Listeners    []Run `json:"listeners,omitempty"`
 	Pools        []Run `json:"pools,omitempty"`
+	Owners       []Run `json:"owners,omitempty"`
 	// These have the runs of the children of large listeners and pools, by the object's name. In Objects, such an
 	// object has only its new children: see NewFinePatch.
 	Routes  map[string][]Run `json:"routes,omitempty"`
@@ -43,6 +44,7 @@ func NewPatch(c config.Config, to config.Config) Patch {
 	p.Certificates, p.Objects.Certificates = runsOf(c.Certificates, to.Certificates)
 	p.Listeners, p.Objects.Listeners = runsOf(c.Listeners, to.Listeners)
 	p.Pools, p.Objects.Pools = runsOf(c.Pools, to.Pools)
+	p.Owners, p.Objects.Owners = runsOf(c.Owners, to.Owners)
 	return p
 }
 
@@ -57,7 +59,7 @@ func (p Patch) Apply(c config.Config) (config.Config, error) {
 	return c, errors.Join(
 		patch(&c.VIPs, p.VIPs, p.Objects.VIPs), patch(&c.Neighbors, p.Neighbors, p.Objects.Neighbors),
 		patch(&c.Certificates, p.Certificates, p.Objects.Certificates), patch(&c.Listeners, p.Listeners, p.Objects.Listeners),
-		patch(&c.Pools, p.Pools, p.Objects.Pools),
+		patch(&c.Pools, p.Pools, p.Objects.Pools), patch(&c.Owners, p.Owners, p.Objects.Owners),
 	)
 }
 
