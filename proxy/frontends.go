@@ -8,6 +8,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/frontend"
 	"github.com/pharos-lb/pharos/proxy/limit/sources"
 	"github.com/pharos-lb/pharos/proxy/observe/meter"
+	"github.com/pharos-lb/pharos/proxy/observe/tally"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/pool"
@@ -126,9 +127,9 @@ func (d *draft) frontend(pools map[string]*pool.Pool, before *frontend.Frontend,
 		rule := frontend.Rule{Name: r.Name, Index: i, Match: r.Match, Steps: r.Steps, Overrides: r.Overrides, Split: d.splits[i], RetryOn: r.RetryOn}
 		var limiters []*shed.ClientLimiter
 		if was := previous[r.Name]; was != nil {
-			rule.Traffic, limiters = was.Traffic, was.Limits
+			rule.Traffic, rule.Tally, limiters = was.Traffic, was.Tally, was.Limits
 		} else {
-			rule.Traffic = new(meter.Meter)
+			rule.Traffic, rule.Tally = new(meter.Meter), new(tally.Tally)
 		}
 		var refusing []step.Step
 		if r.Ban > 0 {

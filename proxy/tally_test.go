@@ -53,8 +53,11 @@ func TestTalliesSayWhatBecameOfRequests(t *testing.T) {
 	if c := got.Pools[pool]; c.Requests != 2 || c.Errors != 1 || answers(c) != 2 {
 		t.Errorf("the pool has %+v", c)
 	}
+	if r, rest := got.Routes[listener+"/r"], got.Routes[listener+"/"]; r.Requests != 2 || r.Errors != 1 || rest.Requests != 1 || rest.Errors != 1 {
+		t.Errorf("the routes have %+v", got.Routes)
+	}
 	p.EndTallies()
-	if ask("/known"); len(p.Tallies().Listeners)+len(p.Tallies().Pools) > 0 {
+	if ask("/known"); len(p.Tallies().Listeners)+len(p.Tallies().Routes)+len(p.Tallies().Pools) > 0 {
 		t.Errorf("it still counts: %+v", p.Tallies())
 	}
 }

@@ -71,10 +71,11 @@ func (p *Proxy) traffic(routes bool) Traffic {
 // Tallies has the outcomes of requests and connections since [Proxy.BeginTallies], by name.
 type Tallies struct {
 	Listeners map[string]tally.Counts // These count the results that clients got.
+	Routes    map[string]tally.Counts // The same by listener/route. The requests that match no route are under listener/.
 	Pools     map[string]tally.Counts // These count the results from servers, including attempts that were retried elsewhere.
 }
 
-// BeginTallies begins to count the outcomes of requests and connections, for the listeners and pools of
+// BeginTallies begins to count the outcomes of requests and connections, for the listeners, routes and pools of
 // the last applied configuration.
 func (p *Proxy) BeginTallies() { p.eachTally((*tally.Tally).Begin) }
 
@@ -86,17 +87,21 @@ func (p *Proxy) eachTally(do func(*tally.Tally)) {
 	defer p.mu.RUnlock()
 	for _, l := range p.state.listeners {
 		do(&l.Tally)
+		do(&l.RestTally)
+		for rules, i := l.Frontend().Rules, 0; i < len(rules); i++ {
+			do(rules[i].Tally)
+		}
 	}
 	for _, s := range p.state.pools {
 		do(&s.Tally)
 	}
 }
 
-// Tallies returns the counts. Listeners and pools without any are left out.
+// Tallies returns the counts. Listeners, routes and pools without any are left out.
 func (p *Proxy) Tallies() Tallies {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	all := Tallies{map[string]tally.Counts{}, map[string]tally.Counts{}}
+	all := Tallies{map[string]tally.Counts{}, map[string]tally.Counts{}, map[string]tally.Counts{}}
 	add := func(to map[string]tally.Counts, name string, t *tally.Tally) {
 		if c := t.Counts(); c.Requests > 0 {
 			to[name] = c
@@ -104,6 +109,10 @@ func (p *Proxy) Tallies() Tallies {
 	}
 	for name, l := range p.state.listeners {
 		add(all.Listeners, name, &l.Tally)
+		add(all.Routes, name+"/", &l.RestTally)
+		for rules, i := l.Frontend().Rules, 0; i < len(rules); i++ {
+			add(all.Routes, name+"/"+rules[i].Name, rules[i].Tally)
+		}
 	}
 	for name, s := range p.state.pools {
 		add(all.Pools, name, &s.Tally)

@@ -74,7 +74,7 @@ func TestACanaryThatDoesWorseGoesBack(t *testing.T) {
 	node.mu.Lock()
 	node.tried = func(r *pharosv1.NodeTrialResponse) {
 		r.Troubles = append(r.Troubles, &pharosv1.TrialTrouble{What: "server web/b1", Reason: "connection refused"})
-		r.Counts = append(r.Counts, &pharosv1.TrialCounts{Kind: "listener", Name: "http", Requests: 10, Errors: 4})
+		r.Counts = append(r.Counts, &pharosv1.TrialCounts{Kind: "pool", Name: "web", Requests: 10, Errors: 4})
 	}
 	node.mu.Unlock()
 	state := h.ended(t)
@@ -104,9 +104,16 @@ func TestACanaryThatDoesNoWorseIsKept(t *testing.T) {
 		return nil
 	}
 	h.mu.Unlock()
+	for _, m := range h.members {
+		m.node.mu.Lock()
+		m.node.tried = func(r *pharosv1.NodeTrialResponse) {
+			r.Counts = append(r.Counts, &pharosv1.TrialCounts{Kind: "pool", Name: "web", Requests: 100})
+		}
+		m.node.mu.Unlock()
+	}
 	begin(t, ann, canaryOf(weighted(5), time.Second))
 	state := h.ended(t)
-	if l := state.LastTrial; !l.Kept || !strings.Contains(l.Reason, "did no worse than the others in 1s; too few requests came") || state.Snapshot.Version != 2 {
+	if l := state.LastTrial; !l.Kept || !strings.Contains(l.Reason, "did no worse than the others in 1s") || state.Snapshot.Version != 2 {
 		t.Errorf("version %d, ended with %+v", state.Snapshot.Version, l)
 	}
 	if r := state.History[len(state.History)-1]; r.By != "operator ann" || r.Comment != "more power" || r.Size == 0 {
@@ -119,6 +126,21 @@ func TestACanaryThatDoesNoWorseIsKept(t *testing.T) {
 		if got := told(records); len(got) != 1 || got[0] != want {
 			t.Errorf("the audit log has %q, want %q", got, want)
 		}
+	}
+}
+
+func TestACanaryWithoutRequestsIsUndecided(t *testing.T) {
+	h := newTestCluster(t, "n2")
+	n1 := h.client(t, "n1", "n1")
+	mustApply(t, n1, apply(document))
+	begin(t, n1, canaryOf(weighted(5), time.Second))
+	if state := h.ended(t); state.LastTrial.Kept || state.Snapshot.Version != 1 {
+		t.Errorf("version %d, ended with %+v", state.Snapshot.Version, state.LastTrial)
+	}
+	// The CLI of the previous release takes any state but taken_back for a success.
+	got, err := n1.GetTrial(t.Context(), &pharosv1.GetTrialRequest{})
+	if trial := got.GetTrial(); err != nil || !trial.GetUndecided() || trial.GetState() != view.TrialRolledBack || !strings.Contains(trial.GetReason(), "pool web got 0 of the 20 needed") {
+		t.Errorf("the trial is %v, %v", got, err)
 	}
 }
 

@@ -8,16 +8,18 @@ import (
 	"time"
 )
 
-// Subject is the listener or pool for which traffic is counted.
+// Subject is the listener, route or pool for which traffic is counted.
 type Subject struct {
-	Kind string `json:"kind"` // Listener or Pool
+	Kind string `json:"kind"` // Listener, Route or Pool; a Figure may also sum up the listeners of a VIP, or all
 	Name string `json:"name"`
 }
 
 // The kinds of Subject. A listener counts the results that its clients got. A pool counts the
-// results of its servers, including attempts that were retried elsewhere.
+// results of its servers, including attempts that were retried elsewhere. A route is named listener/route,
+// and listener/ stands for the requests that match no route.
 const (
 	Listener = "listener"
+	Route    = "route"
 	Pool     = "pool"
 )
 
@@ -30,6 +32,9 @@ type Counts struct {
 
 // Servers counts the servers of a pool.
 type Servers struct{ Healthy, All int }
+
+// ServerTrouble, followed by pool/server, is the name of the trouble of a server.
+const ServerTrouble = "server "
 
 // Trouble is something on a node that does not work.
 type Trouble struct {
@@ -64,9 +69,9 @@ type Measured struct {
 	Servers int `json:"servers"`
 }
 
-// Figures returns a Figure for each listener and pool that had traffic or has other servers on the
+// figures returns a Figure for each subject that had traffic or has other servers on the
 // canary. Listeners come first, and then the most errors.
-func Figures(canary Node, others []Node) []Figure {
+func figures(canary Node, others []Node) []Figure {
 	all := map[Subject]*Figure{}
 	at := func(s Subject) *Figure {
 		if all[s] == nil {

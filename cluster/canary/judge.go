@@ -5,7 +5,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -30,7 +29,7 @@ type Judge struct {
 	since  map[string]time.Duration // It says when each trouble that only the canary has was first seen.
 }
 
-// comparison is what a Judge knows about a listener or a pool.
+// comparison is what a Judge knows about a subject.
 type comparison struct {
 	canary, others Counts // They count since the last window ended.
 	usual          Counts // It has the counts of the other nodes in all earlier windows.
@@ -43,30 +42,6 @@ func NewJudge(looks int) *Judge {
 	return &Judge{looks: float64(max(looks, 1)), before: map[string]map[Subject]Counts{}, about: map[Subject]*comparison{}, since: map[string]time.Duration{}}
 }
 
-// Decide looks at a trial that has run for ran of its duration, and returns how it ends. reason is empty if it continues.
-func (j *Judge) Decide(ran, duration time.Duration, canary Node, others []Node, figures []Figure) (keep bool, reason string) {
-	var reasons []string
-	if len(others) > 0 {
-		reasons = j.Look(ran, canary, others)
-	}
-	if ran >= duration && len(reasons) == 0 {
-		reasons = j.Open(canary)
-	}
-	switch {
-	case len(reasons) > 0:
-		return false, fmt.Sprintf("%s does worse than the others: %s", canary.Name, strings.Join(reasons[:min(len(reasons), 5)], "; "))
-	case ran < duration:
-		return false, ""
-	case len(others) == 0:
-		return false, "no other node was left to compare the canary with"
-	}
-	reason = fmt.Sprintf("%s did no worse than the others in %v", canary.Name, duration)
-	if thin := Thin(figures); thin != "" {
-		reason += "; " + thin
-	}
-	return true, reason
-}
-
 // Look returns the reasons for which the canary is certainly worse than the others; none: it is not,
 // or not yet certain. at is the time since the trial began. others must not be empty.
 func (j *Judge) Look(at time.Duration, canary Node, others []Node) []string {
@@ -75,7 +50,7 @@ func (j *Judge) Look(at time.Duration, canary Node, others []Node) []string {
 	for _, n := range others {
 		j.count(n, func(c *comparison) *Counts { return &c.others })
 	}
-	// Each listener and pool is compared in two ways, and each comparison can be wrong.
+	// Each subject is compared in two ways, and each comparison can be wrong.
 	limit := math.Log(j.looks * float64(2*len(j.about)) / falseAlarms)
 	for _, s := range slices.SortedFunc(maps.Keys(j.about), bySubject) {
 		if why := j.about[s].judge(limit); why != "" {
@@ -151,19 +126,4 @@ func (c *comparison) judge(limit float64) string {
 		return fmt.Sprintf("more answers take longer than %v than on the other nodes", c.unusual.Round(time.Millisecond))
 	}
 	return ""
-}
-
-// Thin returns a sentence if too few requests came to say something about errors and latency; empty:
-// there were enough.
-func Thin(figures []Figure) string {
-	var canary, others uint64
-	for _, f := range figures {
-		if f.Kind == Listener {
-			canary, others = canary+f.Canary.Requests, others+f.Others.Requests
-		}
-	}
-	if min(canary, others) >= enough {
-		return ""
-	}
-	return fmt.Sprintf("too few requests came to judge errors and latency: %d to the canary, %d to the other nodes", canary, others)
 }

@@ -183,15 +183,12 @@ func TestFigures(t *testing.T) {
 		{Counts: map[Subject]Counts{web: answers(10, 0, 10*time.Millisecond)}, Pools: map[string]Servers{"p": {2, 2}, "q": {1, 1}}},
 		{Counts: map[Subject]Counts{web: answers(10, 1, 20*time.Millisecond)}, Pools: map[string]Servers{"p": {1, 2}, "q": {0, 1}}},
 	}
-	got := Figures(canary, others)
+	got := figures(canary, others)
 	want := []Figure{
 		{web, Measured{Requests: 10, Errors: 5, Median: 12500 * time.Microsecond, P95: 14750 * time.Microsecond}, Measured{Requests: 20, Errors: 1, Median: 15 * time.Millisecond, P95: 29 * time.Millisecond}},
 		{pool, Measured{Requests: 10, Healthy: 1, Servers: 2}, Measured{Healthy: 2, Servers: 2}},
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
-	}
-	if Thin(got) == "" {
-		t.Error("ten requests are enough")
 	}
 }

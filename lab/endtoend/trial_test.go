@@ -134,7 +134,7 @@ func (s *testbed) startShopping() *shopping {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	// Each node gets four clients. Left to the router's hash, the canary would have none in one of 130 runs, and a
-	// canary without requests is kept.
+	// canary without requests is undecided.
 	for i := range 12 {
 		running.Go(func() { s.shop(ctx, l, []string{"n1", "n2", "n3"}[i%3]) })
 	}

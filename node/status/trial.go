@@ -66,7 +66,7 @@ func (r *Reporter) Trial(id string) *pharosv1.NodeTrialResponse {
 	if out.Runs || trial.Canary != r.Self.Name {
 		r.Counter.start(id)
 		counts := r.Proxy.Tallies()
-		out.Counts = append(describeCounts(canary.Listener, counts.Listeners), describeCounts(canary.Pool, counts.Pools)...)
+		out.Counts = slices.Concat(describeCounts(canary.Listener, counts.Listeners), describeCounts(canary.Route, counts.Routes), describeCounts(canary.Pool, counts.Pools))
 	}
 	out.Pools, out.Troubles = describeServers(v.Config, r.Reconciler.Traffic().Pools)
 	if v.Failure != nil {
@@ -116,7 +116,7 @@ func describeServers(c config.Config, pools []backend.PoolStatus) (out []*pharos
 			case well:
 				servers.Healthy++
 			case reason != "" && len(failed) < mostTroubles:
-				failed = append(failed, &pharosv1.TrialTrouble{What: "server " + p.Name + "/" + name, Reason: reason, Patience: durationpb.New(checkPatience(c, p.Name))})
+				failed = append(failed, &pharosv1.TrialTrouble{What: canary.ServerTrouble + p.Name + "/" + name, Reason: reason, Patience: durationpb.New(checkPatience(c, p.Name))})
 			}
 		}
 		out = append(out, servers)

@@ -15,6 +15,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/loop"
 	"github.com/pharos-lb/pharos/proxy/observe/accesslog"
 	"github.com/pharos-lb/pharos/proxy/observe/meter"
+	"github.com/pharos-lb/pharos/proxy/observe/tally"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/pool"
@@ -186,6 +187,7 @@ type Rule struct {
 	Match route.Rule
 	// Traffic measures the requests. Routes of one name keep it when the configuration changes.
 	Traffic      *meter.Meter
+	Tally        *tally.Tally // counts during a trial, and is kept like Traffic
 	Steps        []step.Step
 	Checks       *Checks       // those of Steps; nil: there are none
 	Rewrite      *step.Rewrite // that of Steps, or nil

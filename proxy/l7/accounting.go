@@ -71,7 +71,12 @@ func (ac *accounting) countForTrial(why *step.Reason) {
 		first = x.w.loop.Now()
 	}
 	failed := x.answer.status >= 500 || why == reason.NoRoute || why != nil && !reason.Blameless(why) && x.headSent()
-	x.l.Tally.Note(failed, max(first-x.began, 1))
+	latency, ofRoute := max(first-x.began, 1), &x.l.RestTally
+	if x.rule != nil && x.rule.Tally != nil {
+		ofRoute = x.rule.Tally
+	}
+	x.l.Tally.Note(failed, latency)
+	ofRoute.Note(failed, latency)
 }
 
 // measure counts the exchange for the metrics of its listener and its route.

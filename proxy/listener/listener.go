@@ -54,8 +54,8 @@ type Listener struct {
 	Traffic, Unrouted meter.Meter
 	// Ended counts what did not end normally, by the reason that the access log gives.
 	Ended meter.Words
-	// Tally counts during a trial what clients got.
-	Tally tally.Tally
+	// Tally counts during a trial what clients got. RestTally counts those HTTP requests again that match no route.
+	Tally, RestTally tally.Tally
 	// Clients knows who causes the load of all listeners; nil for probes.
 	Clients *tally.Clients
 	// Denied has the clients that no listener serves for now; nil for probes.

@@ -14,13 +14,13 @@ export const history = {
   title: "History",
   needs: [],
   settings: { rows: String(page) },
-  sources: ({ settings }) => ({ history: { path: "/v1/history", query: { limit: rowsOf(settings) }, keep: true } }),
+  sources: ({ settings }) => ({ history: { path: "/v1/history", query: { limit: rowsOf(settings) }, keep: true }, trial: { path: "/v1/trial" } }),
   show(app) {
     const answer = app.data.history;
     if (!answer) return null;
     const entries = [...answer.records.map((r) => [r.time, record(app, answer, r)]), ...answer.drains.map((r) => [r.time, drain(r)])];
     return [
-      answer.trial && trial(app, answer.trial),
+      answer.trial ? trial(app, answer.trial) : undecided(app.data.trial?.trial),
       h("ol", { key: "entries", class: "history" }, entries.sort(([a], [b]) => Date.parse(b) - Date.parse(a)).map(([, entry]) => entry)),
       answer.next_page_token && h("p", null, h("button", { onclick: () => app.set("rows", String(rowsOf(app.settings) + page)) }, "Show older changes")),
     ];
@@ -41,6 +41,10 @@ const drain = (r) => entry(`${r.node} ${r.id}`, `${r.action === "drain" ? "Drain
 
 // isOperation says whether an operator has set states or weights of servers. These changes make no new version.
 const isOperation = (r) => r.changes.length > 0 && r.changes.every((c) => c.kind === "server" && c.action === "change" && c.fields.every((f) => /^(state|operator's weight): /.test(f)));
+
+// undecided explains why the last change is missing from the history.
+const undecided = (t) => t?.undecided && h("div", { key: "undecided", class: "news" },
+  h("p", null, mark("part", `The change by ${t.by} was rolled back.`), ` Its canary is ${t.reason}.`));
 
 // trial offers to end the trial that runs.
 function trial(app, t) {

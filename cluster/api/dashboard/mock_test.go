@@ -77,6 +77,7 @@ func large() map[string]any {
 		"/v1/servers":         object{"servers": servers, "unasked": list{}},
 		"/v1/routing":         object{"nodes": list{brief("n1", first), brief("n2", second), object{"node": "n3", "error": "the node is down", "sessions": list{}}}},
 		"/v1/activity":        object{"all": 100, "activities": list{object{"name": "pool0", "figures": figures, "history": list{object{"time": at, "figures": figures}, object{"time": "2026-12-22T12:01:00Z", "figures": figures}}}}},
+		"/v1/trial":           object{"trial": object{"state": "taken_back", "undecided": true, "by": "operator ann", "reason": "undecided: n2 had too few requests"}},
 		"/v1/history":         object{"records": list{object{"version": 3, "revision": 9, "time": at, "by": "operator ann", "comment": hostile, "changes": list{object{"kind": "pool", "name": "pool0", "action": "change", "fields": list{"balance: random -> latency"}}}}}, "version": 3, "oldest_version": 1, "drains": list{}},
 		"/v1/faults":          object{"faults": list{}, "unasked": list{}, "drill": "", "drill_id": ""},
 		"/v1/audit":           object{"records": list{}},

@@ -832,7 +832,8 @@ type Trial struct {
 	For           *durationpb.Duration   `protobuf:"bytes,9,opt,name=for,proto3" json:"for,omitempty"`
 	EndedBy       string                 `protobuf:"bytes,10,opt,name=ended_by,json=endedBy,proto3" json:"ended_by,omitempty"` // who confirmed or aborted it; empty: the cluster
 	Reason        string                 `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"`                  // why it was kept or taken back
-	Figures       []*TrialFigure         `protobuf:"bytes,12,rep,name=figures,proto3" json:"figures,omitempty"`
+	Figures       []*TrialFigure         `protobuf:"bytes,12,rep,name=figures,proto3" json:"figures,omitempty"`                // of the traffic that the change touches
+	Undecided     bool                   `protobuf:"varint,20,opt,name=undecided,proto3" json:"undecided,omitempty"`           // it was taken back because the canary had too few requests to judge it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -951,10 +952,17 @@ func (x *Trial) GetFigures() []*TrialFigure {
 	return nil
 }
 
+func (x *Trial) GetUndecided() bool {
+	if x != nil {
+		return x.Undecided
+	}
+	return false
+}
+
 // TrialFigure compares the canary with the other nodes.
 type TrialFigure struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // listener: the results of its clients; pool: the results of its servers
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // listener, route, vip, all: the results of their clients; pool: the results of its servers
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Canary        *TrialMeasure          `protobuf:"bytes,3,opt,name=canary,proto3" json:"canary,omitempty"`
 	Others        *TrialMeasure          `protobuf:"bytes,4,opt,name=others,proto3" json:"others,omitempty"`
@@ -13930,7 +13938,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x10GetTrialResponse\x12&\n" +
 	"\x05trial\x18\x01 \x01(\v2\x10.pharos.v1.TrialR\x05trial\x12+\n" +
 	"\achanges\x18\x02 \x03(\v2\x11.pharos.v1.ChangeR\achanges\x12,\n" +
-	"\aunasked\x18\x03 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\"\xfd\x02\n" +
+	"\aunasked\x18\x03 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\"\x9b\x03\n" +
 	"\x05Trial\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x18\n" +
@@ -13944,7 +13952,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\bended_by\x18\n" +
 	" \x01(\tR\aendedBy\x12\x16\n" +
 	"\x06reason\x18\v \x01(\tR\x06reason\x120\n" +
-	"\afigures\x18\f \x03(\v2\x16.pharos.v1.TrialFigureR\afigures\"\x97\x01\n" +
+	"\afigures\x18\f \x03(\v2\x16.pharos.v1.TrialFigureR\afigures\x12\x1c\n" +
+	"\tundecided\x18\x14 \x01(\bR\tundecided\"\x97\x01\n" +
 	"\vTrialFigure\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12/\n" +

@@ -64,8 +64,14 @@ func (s *Service) askTrial(ctx context.Context, t fsm.Trial) askedTrial {
 	return asked
 }
 
-func (a askedTrial) figures() []canary.Figure {
-	all := canary.Figures(a.canary, a.others)
+// scopeOf returns the traffic that the running trial touches.
+func scopeOf(state fsm.State) canary.Scope {
+	tried, _ := state.Tried() // The state machine has checked the patch, and a canary that cannot apply it is rolled back.
+	return canary.ScopeOf(state.Snapshot.Config, tried.Snapshot.Config)
+}
+
+func (a askedTrial) figures(scope canary.Scope) []canary.Figure {
+	all := scope.Figures(a.canary, a.others)
 	return all[:min(len(all), mostFigures)]
 }
 
@@ -73,6 +79,7 @@ func (a askedTrial) figures() []canary.Figure {
 type judging struct {
 	id    string
 	judge *canary.Judge
+	scope canary.Scope
 	since time.Time     // when this node began to judge
 	spent time.Duration // the time that the trial had run by then
 }
@@ -84,14 +91,15 @@ func (s *Service) JudgeTrials(ctx context.Context) {
 	defer tick.Stop()
 	var now *judging
 	for {
-		t := s.Cluster.State().Trial
+		state := s.Cluster.State()
+		t := state.Trial
 		leader, _ := s.Cluster.Leader()
 		switch {
 		case t == nil || leader != s.Identity.Name():
 			now = nil
 		case now == nil || now.id != t.ID:
 			tick.Reset(judgeEvery)
-			now = &judging{id: t.ID, judge: canary.NewJudge(int(t.For / judgeEvery)), since: time.Now(), spent: min(max(time.Since(t.Began), 0), t.For)}
+			now = &judging{id: t.ID, scope: scopeOf(state), judge: canary.NewJudge(int(t.For / judgeEvery)), since: time.Now(), spent: min(max(time.Since(t.Began), 0), t.For)}
 			fallthrough
 		default:
 			if end := s.decide(ctx, now, *t); end != nil && ctx.Err() == nil {
@@ -122,8 +130,8 @@ func (s *Service) decide(ctx context.Context, j *judging, t fsm.Trial) *fsm.EndT
 		return &fsm.EndTrial{Reason: fmt.Sprintf("nobody confirmed it within %v", t.For)}
 	}
 	asked := s.askTrial(ctx, t)
-	end := &fsm.EndTrial{Figures: asked.figures()}
-	if end.Keep, end.Reason = j.judge.Decide(ran, t.For, asked.canary, asked.others, end.Figures); end.Reason == "" {
+	end := &fsm.EndTrial{Figures: asked.figures(j.scope)}
+	if end.Keep, end.Reason = j.judge.Decide(ran, t.For, j.scope, asked.canary, asked.others); end.Reason == "" {
 		return nil
 	}
 	return end

@@ -160,7 +160,7 @@ func (s *Service) EndTrial(ctx context.Context, request *pharosv1.EndTrialReques
 		end.Reason = calls.Caller(ctx) + " has confirmed it"
 	}
 	if state.Trial != nil && state.Trial.Canary != "" {
-		end.Figures = s.askTrial(ctx, *state.Trial).figures()
+		end.Figures = s.askTrial(ctx, *state.Trial).figures(scopeOf(state))
 	}
 	note, err := calls.Note(ctx, "")
 	if err != nil {
@@ -193,7 +193,7 @@ func (s *Service) GetTrial(ctx context.Context, _ *pharosv1.GetTrialRequest) (*p
 	}
 	if state.Trial.Canary != "" {
 		asked := s.askTrial(ctx, *state.Trial)
-		response.Trial.Figures, response.Unasked = view.Figures(asked.figures()), peers.Unasked(asked.silent)
+		response.Trial.Figures, response.Unasked = view.Figures(asked.figures(scopeOf(state))), peers.Unasked(asked.silent)
 	}
 	return response, nil
 }

@@ -38,7 +38,7 @@ func Trial(state fsm.State) *pharosv1.Trial {
 	view := &pharosv1.Trial{
 		Id: t.ID, State: TrialKept, Version: state.Snapshot.Version, By: t.By, Comment: t.Comment, Canary: t.Canary,
 		Began: timestamppb.New(t.Began), Ends: timestamppb.New(t.Ended), For: durationpb.New(t.Ended.Sub(t.Began)),
-		EndedBy: t.EndedBy, Reason: t.Reason, Figures: Figures(t.Figures),
+		EndedBy: t.EndedBy, Reason: t.Reason, Undecided: t.EndedBy == "" && canary.Undecided(t.Reason), Figures: Figures(t.Figures),
 	}
 	if !t.Kept {
 		view.State, view.Version = TrialRolledBack, view.Version+1

@@ -83,6 +83,9 @@ func (f *trialFlags) try(ctx context.Context, o *cli.Options, cmd *cobra.Command
 	if err := o.Show(cmd, v, func(w io.Writer) { triedTable(w, v) }); err != nil {
 		return err
 	}
+	if v.Trial.Undecided {
+		return fmt.Errorf("the canary is undecided, so the change was rolled back, and the nodes run version %d: use a longer --canary, or --confirm", v.Version)
+	}
 	if v.Trial.State == view.TrialRolledBack {
 		return fmt.Errorf("the change was rolled back, and the nodes run version %d", v.Version)
 	}

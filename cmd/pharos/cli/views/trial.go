@@ -15,23 +15,25 @@ import (
 
 // Trial is a configuration that runs for a limited time, or did.
 type Trial struct {
-	ID      string        `json:"id,omitempty"`
-	State   string        `json:"state,omitempty"` // running, kept or taken_back
-	Version uint64        `json:"version"`
-	By      string        `json:"by,omitempty"`
-	Comment string        `json:"comment,omitempty"`
-	Canary  string        `json:"canary,omitempty"` // none: all nodes run it
-	Began   *time.Time    `json:"began,omitempty"`
-	Ends    *time.Time    `json:"ends,omitempty"`
-	EndedBy string        `json:"ended_by,omitempty"`
-	Reason  string        `json:"reason,omitempty"`
-	Figures []trialFigure `json:"figures,omitempty"`
-	Unasked []Unasked     `json:"unasked,omitempty"` // The figures lack these nodes.
-	Changes []Change      `json:"changes,omitempty"`
+	ID      string     `json:"id,omitempty"`
+	State   string     `json:"state,omitempty"` // running, kept or taken_back
+	Version uint64     `json:"version"`
+	By      string     `json:"by,omitempty"`
+	Comment string     `json:"comment,omitempty"`
+	Canary  string     `json:"canary,omitempty"` // none: all nodes run it
+	Began   *time.Time `json:"began,omitempty"`
+	Ends    *time.Time `json:"ends,omitempty"`
+	EndedBy string     `json:"ended_by,omitempty"`
+	Reason  string     `json:"reason,omitempty"`
+	// Undecided says that it was rolled back because the canary had too few requests.
+	Undecided bool          `json:"undecided,omitempty"`
+	Figures   []trialFigure `json:"figures,omitempty"`
+	Unasked   []Unasked     `json:"unasked,omitempty"` // The figures lack these nodes.
+	Changes   []Change      `json:"changes,omitempty"`
 }
 
 type trialFigure struct {
-	Kind   string  `json:"kind"` // listener or pool
+	Kind   string  `json:"kind"` // listener, route, pool, vip or all
 	Name   string  `json:"name"`
 	Canary measure `json:"canary"`
 	Others measure `json:"others"`
@@ -53,7 +55,7 @@ func TrialOf(t *pharosv1.Trial) *Trial {
 	}
 	view := &Trial{
 		ID: t.GetId(), State: t.GetState(), Version: t.GetVersion(), By: t.GetBy(), Comment: t.GetComment(), Canary: t.GetCanary(),
-		Began: cli.Timestamp(t.GetBegan()), Ends: cli.Timestamp(t.GetEnds()), EndedBy: t.GetEndedBy(), Reason: t.GetReason(),
+		Began: cli.Timestamp(t.GetBegan()), Ends: cli.Timestamp(t.GetEnds()), EndedBy: t.GetEndedBy(), Reason: t.GetReason(), Undecided: t.GetUndecided(),
 	}
 	for _, f := range t.GetFigures() {
 		view.Figures = append(view.Figures, trialFigure{Kind: f.GetKind(), Name: f.GetName(), Canary: measureOf(f.GetCanary()), Others: measureOf(f.GetOthers())})
@@ -82,7 +84,7 @@ func (t *Trial) Sentence() string {
 	where := cmp.Or(t.Canary, "all nodes")
 	switch t.State {
 	case view.TrialRunning:
-		next := "Then it is kept, unless " + t.Canary + " does worse than the others"
+		next := "Then it is kept, unless " + t.Canary + " does worse than the others or gets too few requests"
 		if t.Canary == "" {
 			next = `Then it is rolled back, unless "pharos confirm" keeps it`
 		}
@@ -137,11 +139,11 @@ func AskTrial(ctx context.Context, client *client.Client) (*Trial, error) {
 	return view, err
 }
 
-// Progress sums up what clients got so far.
+// Progress sums up the traffic so far. The kinds of figures count the same requests, so it takes only the first.
 func (t *Trial) Progress() string {
 	var canary, others measure
 	for _, f := range t.Figures {
-		if f.Kind == "listener" {
+		if f.Kind == t.Figures[0].Kind {
 			canary.Requests, canary.Errors = canary.Requests+f.Canary.Requests, canary.Errors+f.Canary.Errors
 			others.Requests, others.Errors = others.Requests+f.Others.Requests, others.Errors+f.Others.Errors
 		}
