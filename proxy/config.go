@@ -66,6 +66,7 @@ func (p Protocol) web() bool { return p == HTTP || p == HTTPS }
 // Listener accepts connections on one or more addresses.
 type Listener struct {
 	Name      string
+	Owner     string           // empty: the platform
 	Addresses []netip.AddrPort // bound with IP_FREEBIND, so they need not be on an interface yet
 	Protocol  Protocol
 	// Pool is the name of the pool, in the same Config, that serves requests which
@@ -183,6 +184,7 @@ type ServerName struct {
 // decides which route applies if several match.
 type Route struct {
 	Name  string // unique in its listener
+	Owner string // empty: the platform
 	Match route.Rule
 	frontend.Overrides
 	// Limits apply to each client separately. Here, Connections limits the requests in flight, and counts them by Key.

@@ -94,7 +94,7 @@ func serverTLS(l Listener, held *tls.Store) (*cryptotls.Config, error) {
 // usage still counts.
 func (d *draft) frontend(pools map[string]*pool.Pool, before *frontend.Frontend, seed *shed.Seed, shared zones) *frontend.Frontend {
 	s := &frontend.Frontend{
-		Table: d.table, Facts: d.facts, TLS: d.tls, HTTP: d.listener.HTTP, AcceptProxy: d.listener.AcceptProxy,
+		Owner: d.listener.Owner, Table: d.table, Facts: d.facts, TLS: d.tls, HTTP: d.listener.HTTP, AcceptProxy: d.listener.AcceptProxy,
 		Sources: d.sources, Revoked: d.revoked, Unrouted: d.listener.Unrouted, RefusesDirect: d.listener.RefusesDirect,
 	}
 	s.UnroutedChecks, s.UnroutedRefusalIndex = checksOf(s.Unrouted), pipeline.RefusalIndex(s.Unrouted)
@@ -124,7 +124,7 @@ func (d *draft) frontend(pools map[string]*pool.Pool, before *frontend.Frontend,
 	previous := rulesByName(before)
 	s.Rules = slices.Grow(s.Rules, len(d.listener.Routes))
 	for i, r := range d.listener.Routes {
-		rule := frontend.Rule{Name: r.Name, Index: i, Match: r.Match, Steps: r.Steps, Overrides: r.Overrides, Split: d.splits[i], RetryOn: r.RetryOn}
+		rule := frontend.Rule{Name: r.Name, Owner: r.Owner, Index: i, Match: r.Match, Steps: r.Steps, Overrides: r.Overrides, Split: d.splits[i], RetryOn: r.RetryOn}
 		var limiters []*shed.ClientLimiter
 		if was := previous[r.Name]; was != nil {
 			rule.Traffic, rule.Tally, limiters = was.Traffic, was.Tally, was.Limits

@@ -65,7 +65,7 @@ func certificateFiles(c config.Config) (all map[string]pairs.Source) {
 
 func proxyListener(l config.Listener, addresses []netip.Addr, line logLine, tracing *config.Tracing) proxy.Listener {
 	out := proxy.Listener{
-		Name: l.Name, Protocol: proxy.Protocol(l.Protocol), Pool: l.Pool,
+		Name: l.Name, Owner: l.Owner, Protocol: proxy.Protocol(l.Protocol), Pool: l.Pool,
 		Clients: clientLimits(l.ClientLimit), Openings: openings(l.ClientLimit), AcceptProxy: l.AcceptProxy,
 		Sources: sources.Lists{Allow: l.Allow, Deny: l.Deny, AllowFiles: l.AllowFiles, DenyFiles: l.DenyFiles},
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 func proxyRoute(r *config.Route, steps []step.Step) proxy.Route {
-	out := proxy.Route{Name: r.Name, Steps: steps, RetryOn: r.RetryOn, Ban: r.Ban, Match: route.Rule{
+	out := proxy.Route{Name: r.Name, Owner: r.Owner, Steps: steps, RetryOn: r.RetryOn, Ban: r.Ban, Match: route.Rule{
 		Hosts: r.Hosts, HostRegex: r.HostRegex, Methods: r.Methods, Sources: r.Sources,
 		Headers: conditions(r.Headers), Cookies: conditions(r.Cookies), Query: conditions(r.Query), QueryRegex: r.QueryRegex,
 	}}

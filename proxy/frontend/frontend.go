@@ -27,6 +27,8 @@ import (
 
 // Frontend has the settings of a listener from one configuration.
 type Frontend struct {
+	// Owner may see the connections, and the requests that no route takes. Empty: the platform.
+	Owner string
 	// Pool serves requests that match no route. If it is nil, they are answered with
 	// 404.
 	Pool *pool.Pool
@@ -183,7 +185,8 @@ type ErrorPool struct {
 // steps, and go to one of the targets if no step answers them.
 type Rule struct {
 	Name  string
-	Index int // its place in the frontend's Rules
+	Owner string // It may see the requests. Empty: the platform.
+	Index int    // its place in the frontend's Rules
 	Match route.Rule
 	// Traffic measures the requests. Routes of one name keep it when the configuration changes.
 	Traffic      *meter.Meter
