@@ -44,15 +44,24 @@ func (s *Server) answer(ctx context.Context, call *calls.Call, request any, hand
 // admitStream does for streams what admit does for other calls.
 func (s *Server) admitStream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 	_, err := s.admit(stream.Context(), nil, &grpc.UnaryServerInfo{Server: server, FullMethod: info.FullMethod}, func(ctx context.Context, _ any) (any, error) {
-		return nil, handle(server, admitted{stream, ctx})
+		return nil, handle(server, admitted{stream, ctx, s.Confine})
 	})
 	return err
 }
 
-// admitted is a stream whose context says who the caller is.
+// admitted is a stream whose context says who the caller is, and whose requests stay within the caller's scope.
 type admitted struct {
 	grpc.ServerStream
-	ctx context.Context
+	ctx     context.Context
+	confine func(ctx context.Context, request any) error
+}
+
+// RecvMsg implements grpc.ServerStream.
+func (a admitted) RecvMsg(request any) error {
+	if err := a.ServerStream.RecvMsg(request); err != nil {
+		return err
+	}
+	return a.confine(a.ctx, request)
 }
 
 // Context implements grpc.ServerStream.

@@ -16,6 +16,7 @@ type Query struct {
 	Since   time.Time
 	Node    string
 	By      string // with or without "operator"
+	Owner   string
 	Actions []string
 	Outcome string
 	// Limit is the largest number of records, at least 1.
@@ -113,7 +114,7 @@ func newCursor(q Query, node string, v view) *cursor {
 	if from := micros(q.Since); !q.Since.IsZero() && from > 0 {
 		c.after = max(c.after, from-1) // no record has a number below its time
 	}
-	for _, texts := range [][]string{{q.By}, {q.Outcome}, q.Actions} {
+	for _, texts := range [][]string{{q.By}, {q.Owner}, {q.Outcome}, q.Actions} {
 		if needles := needlesOf(texts); needles != nil {
 			c.needles = append(c.needles, needles)
 		}
@@ -181,7 +182,7 @@ func (c *cursor) match(line []byte) *Record {
 		return nil
 	}
 	by := c.q.By == "" || r.By == c.q.By || strings.HasSuffix(r.By, " "+c.q.By)
-	if !by || r.Time.Before(c.q.Since) || c.q.Outcome != "" && r.Outcome != c.q.Outcome || len(c.q.Actions) > 0 && !slices.Contains(c.q.Actions, r.Action) {
+	if !by || c.q.Owner != "" && r.Owner != c.q.Owner || r.Time.Before(c.q.Since) || c.q.Outcome != "" && r.Outcome != c.q.Outcome || len(c.q.Actions) > 0 && !slices.Contains(c.q.Actions, r.Action) {
 		return nil
 	}
 	return &r

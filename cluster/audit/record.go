@@ -32,6 +32,7 @@ type Record struct {
 	Node    string    `json:"node"`                     // The event happened on this node.
 	By      string    `json:"by,omitempty"`             // This caller did it. It is empty if the caller is unknown.
 	Role    string    `json:"role,omitempty"`           // view, operate, admin, node, or local for a user of the machine
+	Owner   string    `json:"owner,omitempty"`          // The call was made for this owner, who may read the record.
 	From    string    `json:"from,omitempty"`           // IP address
 	Action  string    `json:"action"`                   // such as apply
 	Object  string    `json:"object,omitempty"`         // The action was applied to this object.

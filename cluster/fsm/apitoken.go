@@ -7,6 +7,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/config/formats"
 )
 
@@ -26,6 +27,7 @@ type APIToken struct {
 	Name    string     `json:"name"`
 	Hash    []byte     `json:"hash"` // SHA-256 of the secret; the secret itself is never stored
 	Role    string     `json:"role" words:"view operate admin"`
+	Owner   string     `json:"owner,omitempty"` // The token acts only on this owner's objects. The previous release refuses the key.
 	Comment string     `json:"comment,omitempty"`
 	By      string     `json:"by,omitempty"` // This caller created the token.
 	Created time.Time  `json:"created"`
@@ -55,6 +57,25 @@ type ChangeAPIToken struct {
 
 // APITokens has the tokens for the control API, by name. Its methods return a changed copy.
 type APITokens map[string]APIToken
+
+func (s State) changeAPIToken(c ChangeAPIToken, by string, at time.Time) (_ State, err error) {
+	if t := c.Create; t != nil && t.Owner != config.Platform && s.Snapshot.Config.Grant(t.Owner) == nil {
+		return s, invalid("API token %s: owner %s has no grant", t.Name, t.Owner)
+	}
+	s.APITokens, err = s.APITokens.change(c, by, at)
+	return s, err
+}
+
+// granted revokes the tokens of the owners that have no grant, so that they do not work for a later team of the same name.
+func (tokens APITokens) granted(cfg config.Config, at time.Time) APITokens {
+	for name, t := range tokens {
+		if t.Owner != config.Platform && t.Revoked == nil && cfg.Grant(t.Owner) == nil {
+			t.Revoked = &at
+			tokens = with(tokens, name, t)
+		}
+	}
+	return tokens
+}
 
 func (tokens APITokens) change(c ChangeAPIToken, by string, at time.Time) (APITokens, error) {
 	switch {
@@ -113,6 +134,6 @@ func (tokens APITokens) create(t APIToken, by string, at time.Time) (APITokens, 
 		return tokens, invalid("there are %d API tokens already: revoke those that are no longer needed", len(kept))
 	}
 	return with(kept, t.Name, APIToken{
-		ID: t.ID, Name: t.Name, Hash: bytes.Clone(t.Hash), Role: t.Role, Comment: t.Comment, By: by, Created: at, Expires: normal(t.Expires),
+		ID: t.ID, Name: t.Name, Hash: bytes.Clone(t.Hash), Role: t.Role, Owner: t.Owner, Comment: t.Comment, By: by, Created: at, Expires: normal(t.Expires),
 	}), nil
 }

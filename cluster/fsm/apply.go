@@ -91,8 +91,7 @@ func (s State) apply(c Command) (State, error) {
 	case c.Reseal != nil:
 		return s.reseal(*c.Reseal)
 	case c.ChangeAPIToken != nil:
-		s.APITokens, err = s.APITokens.change(*c.ChangeAPIToken, c.By, at)
-		return s, err
+		return s.changeAPIToken(*c.ChangeAPIToken, c.By, at)
 	case c.PutACME != nil:
 		return s.putACME(*c.PutACME)
 	case c.FollowRows != nil:
@@ -169,6 +168,7 @@ func (s State) applyConfig(c ApplyConfig, ordered bool, at time.Time) (State, er
 	if h := c.Config.History; h != nil && h.Versions != nil && *h.Versions == 0 {
 		s.APITokens = s.APITokens.valid(at) // Stored logs must replay to the same state.
 	}
+	s.APITokens = s.APITokens.granted(c.Config, at)
 	s.Snapshot, s.LastTrial = config.Snapshot{Version: s.Snapshot.Version + 1, Config: c.Config}, nil
 	s.Revision++
 	return s, nil

@@ -4,6 +4,7 @@ package access
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -14,9 +15,12 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/calls"
 	"github.com/pharos-lb/pharos/cluster/api/host"
 	"github.com/pharos-lb/pharos/cluster/api/leader"
+	"github.com/pharos-lb/pharos/cluster/api/listing"
 	"github.com/pharos-lb/pharos/cluster/api/peers"
 	"github.com/pharos-lb/pharos/cluster/api/transport"
 	"github.com/pharos-lb/pharos/cluster/api/trust"
+	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/config/diag"
 	"github.com/pharos-lb/pharos/cluster/security"
 )
 
@@ -54,7 +58,34 @@ func (s *Service) Authorize(ctx context.Context, call *calls.Call, request any) 
 	case !call.AnyNode:
 		err = s.verifier.CheckNode(from)
 	}
+	if err == nil && !call.IsPeer() {
+		err = s.Confine(ctx, request)
+	}
 	return ctx, err
+}
+
+// Confine writes the owner of the caller's token into a request, and checks the owner that the request names. Authorize
+// calls it, but does not have the request of a stream.
+func (s *Service) Confine(ctx context.Context, request any) error {
+	owner := calls.OwnerIn(request)
+	if from, _ := security.CallerOf(ctx); from.Owner != config.Platform {
+		if owner != config.Platform && owner != from.Owner {
+			return status.Errorf(codes.PermissionDenied, "%s acts only for owner %s: leave out --owner, or use another token", from, from.Owner)
+		}
+		calls.SetOwner(request, from.Owner)
+		return nil // The token is revoked together with the grant.
+	}
+	granted := func() bool { return s.Cluster.State().Snapshot.Config.Grant(owner) != nil }
+	// Another node may have added the grant a moment ago.
+	if owner == config.Platform || granted() || s.leader.CaughtUp(ctx) && granted() {
+		return nil
+	}
+	hint := `add it to "owners" in the platform's document`
+	names := listing.Names(s.Cluster.State().Snapshot.Config.Owners, func(o config.Owner) string { return o.Name })
+	if near := diag.Nearest(owner, names); near != "" {
+		hint += fmt.Sprintf(", or did you mean %q?", near)
+	}
+	return status.Errorf(codes.NotFound, "owner %.100q has no grant: %s", owner, hint)
 }
 
 func (s *Service) authorizeOperator(ctx context.Context, from security.Caller, call *calls.Call, request any) error {
@@ -63,6 +94,9 @@ func (s *Service) authorizeOperator(ctx context.Context, from security.Caller, c
 	}
 	if err := s.checkOperator(ctx, from); err != nil {
 		return err
+	}
+	if from.Owner != config.Platform && !call.ForOwners() {
+		return status.Errorf(codes.PermissionDenied, "%s acts only for owner %s, but the call %s concerns the whole cluster: it needs a token or certificate without an owner", from, from.Owner, call.Action())
 	}
 	if role := call.RoleFor(request); from.Role < role {
 		return status.Errorf(codes.PermissionDenied, "%s has the role %q, but this needs the role %q: create another %s --role %s\"", from, from.Role, role, remedyFor(from), role)
@@ -122,6 +156,9 @@ func (s *Service) checkOperator(ctx context.Context, who security.Caller) error 
 
 // remedyFor names the command by which a caller gets another role, up to the flag.
 func remedyFor(from security.Caller) string {
+	if from.Owner != config.Platform {
+		return "token with \"pharos token create --owner " + from.Owner
+	}
 	if from.Token {
 		return "token with \"pharos token create"
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/listing"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/api/transport"
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/security"
 )
@@ -41,12 +42,16 @@ func bearerToken(headers ...string) (security.APIToken, error) {
 	return security.ParseAPIToken(headers[0][len(transport.Bearer):])
 }
 
-// CheckToken returns why the value of an Authorization header is refused, or nil if it has a valid token of any role. It
-// asks no other node, since metrics are needed most while the cluster has no leader.
+// CheckToken returns why the value of an Authorization header is refused, or nil if it has a valid token of any role, without
+// an owner. It asks no other node, since metrics are needed most while the cluster has no leader.
 func (s *Service) CheckToken(authorization string) error {
 	token, err := bearerToken(authorization)
-	if err == nil {
-		_, err = s.callerWith(token, time.Now())
+	if err != nil {
+		return err
+	}
+	from, err := s.callerWith(token, time.Now())
+	if from.Owner != config.Platform {
+		return fmt.Errorf("%s acts only for owner %s, but the metrics cover the whole cluster: they need a token without an owner", from, from.Owner)
 	}
 	return err
 }
@@ -72,6 +77,9 @@ func (s *Service) callerWith(token security.APIToken, now time.Time) (security.C
 	const remedy = "create another one with \"pharos token create --role\""
 	switch apiTokenState(known, now) {
 	case tokenRevoked:
+		if known.Owner != config.Platform && s.Cluster.State().Snapshot.Config.Grant(known.Owner) == nil {
+			return security.Caller{}, fmt.Errorf("the token %s is revoked, and its owner %s no longer has a grant: ask the platform's admins", known.Name, known.Owner)
+		}
 		return security.Caller{}, fmt.Errorf("the token %s was revoked at %s: %s", known.Name, known.Revoked.Format(time.RFC3339), remedy)
 	case tokenExpired:
 		return security.Caller{}, fmt.Errorf("the token %s expired at %s: %s", known.Name, known.Expires.Format(time.RFC3339), remedy)
@@ -86,7 +94,7 @@ func (s *Service) callerWith(token security.APIToken, now time.Time) (security.C
 		default: // the next use will do
 		}
 	}
-	return security.Caller{Name: known.Name, Operator: true, Token: true, Role: role, Issued: known.Created, Until: known.Expires}, nil
+	return security.Caller{Name: known.Name, Operator: true, Token: true, Role: role, Owner: known.Owner, Issued: known.Created, Until: known.Expires}, nil
 }
 
 // RecordTokenUses writes to the log that tokens were used, until ctx ends.
@@ -127,7 +135,9 @@ var errAuthorityChanges = status.Error(codes.FailedPrecondition, "the cluster ha
 // CreateAPIToken implements pharosv1.ControlServer.
 func (s *Service) CreateAPIToken(ctx context.Context, request *pharosv1.CreateAPITokenRequest) (response *pharosv1.CreateAPITokenResponse, err error) {
 	name := request.GetName()
-	defer func() { s.auditor.LogChange(ctx, "create_api_token", err, "token", name, "role", request.GetRole()) }()
+	defer func() {
+		s.auditor.LogChange(ctx, "create_api_token", err, "token", name, "role", request.GetRole(), "owner", request.GetOwner())
+	}()
 	if _, err := security.ParseRole(request.GetRole()); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
@@ -149,7 +159,7 @@ func (s *Service) CreateAPIToken(ctx context.Context, request *pharosv1.CreateAP
 	}
 	token := security.NewAPIToken(s.Identity.Fingerprint())
 	name = cmp.Or(name, "token-"+token.ID()[:8])
-	created := fsm.APIToken{ID: token.ID(), Name: name, Hash: token.Hash(), Role: request.GetRole(), Comment: request.GetComment(), Expires: time.Now().Add(life)}
+	created := fsm.APIToken{ID: token.ID(), Name: name, Hash: token.Hash(), Role: request.GetRole(), Owner: request.GetOwner(), Comment: request.GetComment(), Expires: time.Now().Add(life)}
 	full := len(s.Cluster.State().APITokens) >= fsm.MaxAPITokens
 	if err := s.changeAPIToken(ctx, &fsm.ChangeAPIToken{Create: &created, ForgetEnded: full}); status.Code(err) == codes.AlreadyExists {
 		// The refusal of the state machine speaks of a member.
@@ -181,7 +191,7 @@ func (s *Service) ListAPITokens(context.Context, *pharosv1.ListAPITokensRequest)
 
 func apiTokenView(t fsm.APIToken, now time.Time) *pharosv1.APIToken {
 	view := &pharosv1.APIToken{
-		Name: t.Name, Role: t.Role, Comment: t.Comment, By: t.By, Created: timestamppb.New(t.Created), Expires: timestamppb.New(t.Expires), State: apiTokenState(t, now),
+		Name: t.Name, Role: t.Role, Owner: t.Owner, Comment: t.Comment, By: t.By, Created: timestamppb.New(t.Created), Expires: timestamppb.New(t.Expires), State: apiTokenState(t, now),
 	}
 	if t.Revoked != nil {
 		view.Revoked = timestamppb.New(*t.Revoked)

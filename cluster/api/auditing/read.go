@@ -62,7 +62,7 @@ func (s *Service) AuditLog(ctx context.Context, request *pharosv1.AuditLogReques
 
 // auditQuery checks a request.
 func (s *Service) auditQuery(r *pharosv1.AuditLogRequest) (audit.Query, error) {
-	q := audit.Query{Node: r.GetNode(), By: r.GetBy(), Actions: r.GetActions(), Outcome: r.GetOutcome(), Limit: cmp.Or(int(r.GetLimit()), defaultRecords), Latest: r.GetLatest()}
+	q := audit.Query{Node: r.GetNode(), By: r.GetBy(), Owner: r.GetOwner(), Actions: r.GetActions(), Outcome: r.GetOutcome(), Limit: cmp.Or(int(r.GetLimit()), defaultRecords), Latest: r.GetLatest()}
 	if r.GetSince() != nil {
 		q.Since = r.GetSince().AsTime()
 	}

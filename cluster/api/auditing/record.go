@@ -52,6 +52,9 @@ func (s *Service) Witness(call *calls.Call, request any) func(ctx context.Contex
 		if _, elsewhere := apierr.Detail[*pharosv1.NotLeader](err); elsewhere && call.IsPeer() {
 			return // the other node asks the leader next
 		}
+		if owner := calls.OwnerIn(request); !denied && s.Cluster.State().Snapshot.Config.Grant(owner) != nil {
+			r.Owner = owner // A caller without the right must not write into an owner's log.
+		}
 		r.Outcome, r.Reason = outcomeOf(err)
 		call.Describe(&r, request, response)
 		if v, ok := response.(interface{ GetVersion() uint64 }); ok && err == nil && v.GetVersion() > before {
@@ -71,7 +74,7 @@ func (s *Service) Witness(call *calls.Call, request any) func(ctx context.Contex
 func callRecord(ctx context.Context, call *calls.Call) audit.Record {
 	r := audit.Record{Action: call.Action(), From: calls.Address(ctx)}
 	if from, err := security.CallerOf(ctx); err == nil {
-		r.By, r.Role = from.String(), cmp.Or(from.Role.String(), "node")
+		r.By, r.Role, r.Owner = from.String(), cmp.Or(from.Role.String(), "node"), from.Owner
 	}
 	return r
 }

@@ -31,6 +31,8 @@ type Call struct {
 	ViewDryRun bool
 	// AnyNode also lets a node make the call that is no longer a member.
 	AnyNode bool
+	// Scope says whether a token with an owner may make the call.
+	Scope Scope
 
 	State StateUse
 	// CatchUp makes the node catch up with the leader first, since the answer shows the committed state or depends on it.

@@ -131,7 +131,10 @@ var All = []Call{
 	},
 	{Name: "Rotate", Role: security.Admin, CatchUp: true, Routes: post("/v1/rotations")},
 	{Name: "ListAPITokens", Role: security.View, CatchUp: true, Routes: get("/v1/tokens")},
-	{Name: "CreateAPIToken", Role: security.Admin, Advice: `"pharos token list" shows whether it was made; revoke it, and create another one`, Routes: post("/v1/tokens")},
+	{
+		Name: "CreateAPIToken", Role: security.Admin, Scope: WholeCluster,
+		Advice: `"pharos token list" shows whether it was made; revoke it, and create another one`, Routes: post("/v1/tokens"),
+	},
 	{Name: "RevokeAPIToken", Role: security.Admin, Advice: runAgain, Repeat: always, Routes: []Route{{Verb: "DELETE", Path: "/v1/tokens/{name}"}}},
 
 	// Drills.

@@ -2257,6 +2257,7 @@ type AuditLogRequest struct {
 	After   string                 `protobuf:"bytes,8,opt,name=after,proto3" json:"after,omitempty"`     // continues an earlier answer: pass its field "next"
 	// wait is how long to wait if there is no such record yet, at most 1m.
 	Wait          *durationpb.Duration `protobuf:"bytes,9,opt,name=wait,proto3" json:"wait,omitempty"`
+	Owner         string               `protobuf:"bytes,10,opt,name=owner,proto3" json:"owner,omitempty"` // only the calls that were made for this owner
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2354,6 +2355,13 @@ func (x *AuditLogRequest) GetWait() *durationpb.Duration {
 	return nil
 }
 
+func (x *AuditLogRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 type AuditLogResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Records       []*AuditRecord         `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`       // the oldest first
@@ -2444,6 +2452,7 @@ type AuditRecord struct {
 	Drill         string                 `protobuf:"bytes,16,opt,name=drill,proto3" json:"drill,omitempty"`   // the drill's ID
 	Target        string                 `protobuf:"bytes,17,opt,name=target,proto3" json:"target,omitempty"` // the node that has the fault
 	Until         *timestamppb.Timestamp `protobuf:"bytes,18,opt,name=until,proto3" json:"until,omitempty"`   // when the drill or the fault expires, unless it is renewed
+	Owner         string                 `protobuf:"bytes,19,opt,name=owner,proto3" json:"owner,omitempty"`   // the owner of the caller's token, or the one that the request has named
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2602,6 +2611,13 @@ func (x *AuditRecord) GetUntil() *timestamppb.Timestamp {
 		return x.Until
 	}
 	return nil
+}
+
+func (x *AuditRecord) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 type NodeAuditRequest struct {
@@ -3390,6 +3406,7 @@ func (x *GetResponse) GetOwner() string {
 
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Owner         string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"` // only this owner's objects; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3424,6 +3441,13 @@ func (*StatusRequest) Descriptor() ([]byte, []int) {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{42}
 }
 
+func (x *StatusRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 type StatusResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          *NodeStatusResponse    `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // the asked node
@@ -3432,6 +3456,7 @@ type StatusResponse struct {
 	Version       uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`  // latest known to the asked node
 	Trial         *Trial                 `protobuf:"bytes,5,opt,name=trial,proto3" json:"trial,omitempty"`       // that runs, without its figures
 	Registry      *RegistryStatus        `protobuf:"bytes,6,opt,name=registry,proto3" json:"registry,omitempty"` // absent: there is none
+	Owner         string                 `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`       // that of the request
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3506,6 +3531,13 @@ func (x *StatusResponse) GetRegistry() *RegistryStatus {
 		return x.Registry
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 type GetRegistryRequest struct {
@@ -3877,6 +3909,7 @@ type WatchRequest struct {
 	// since then come first. If the history does not reach back so far, that is an OUT_OF_RANGE.
 	AfterRevision *uint64  `protobuf:"varint,1,opt,name=after_revision,json=afterRevision,proto3,oneof" json:"after_revision,omitempty"`
 	Kinds         []string `protobuf:"bytes,2,rep,name=kinds,proto3" json:"kinds,omitempty"` // the kinds of events to send; empty: all
+	Owner         string   `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"` // only this owner's objects; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3923,6 +3956,13 @@ func (x *WatchRequest) GetKinds() []string {
 		return x.Kinds
 	}
 	return nil
+}
+
+func (x *WatchRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 // Event is a change.
@@ -4405,6 +4445,7 @@ func (x *CertificateStatus) GetRsaOnlyNames() []string {
 
 type ListCertificatesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Owner         string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"` // only this owner's objects; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4437,6 +4478,13 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *ListCertificatesRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 type ListCertificatesResponse struct {
@@ -4486,6 +4534,7 @@ func (x *ListCertificatesResponse) GetCertificates() []*CertificateStatus {
 type RenewCertificateRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"` // only this owner's objects; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4523,6 +4572,13 @@ func (*RenewCertificateRequest) Descriptor() ([]byte, []int) {
 func (x *RenewCertificateRequest) GetName() string {
 	if x != nil {
 		return x.Name
+	}
+	return ""
+}
+
+func (x *RenewCertificateRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
 	}
 	return ""
 }
@@ -7392,6 +7448,7 @@ type CreateAPITokenRequest struct {
 	Lifetime      *durationpb.Duration   `protobuf:"bytes,2,opt,name=lifetime,proto3" json:"lifetime,omitempty"` // 1m to 8760h (a year); default 90 days
 	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`         // empty: one is made up
 	Comment       string                 `protobuf:"bytes,4,opt,name=comment,proto3" json:"comment,omitempty"`   // the purpose of the token
+	Owner         string                 `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"`       // the token acts on and sees only this owner's objects; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7450,6 +7507,13 @@ func (x *CreateAPITokenRequest) GetName() string {
 func (x *CreateAPITokenRequest) GetComment() string {
 	if x != nil {
 		return x.Comment
+	}
+	return ""
+}
+
+func (x *CreateAPITokenRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
 	}
 	return ""
 }
@@ -7598,6 +7662,7 @@ type APIToken struct {
 	Revoked       *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=revoked,proto3" json:"revoked,omitempty"` // absent: it was not
 	Used          *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=used,proto3" json:"used,omitempty"`       // last, within an hour; absent: never
 	State         string                 `protobuf:"bytes,9,opt,name=state,proto3" json:"state,omitempty"`     // good, expired or revoked
+	Owner         string                 `protobuf:"bytes,10,opt,name=owner,proto3" json:"owner,omitempty"`    // empty: the token is for the whole cluster
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7691,6 +7756,13 @@ func (x *APIToken) GetUsed() *timestamppb.Timestamp {
 func (x *APIToken) GetState() string {
 	if x != nil {
 		return x.State
+	}
+	return ""
+}
+
+func (x *APIToken) GetOwner() string {
+	if x != nil {
+		return x.Owner
 	}
 	return ""
 }
@@ -7940,6 +8012,7 @@ type ExplainRemovalRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Servers       []string               `protobuf:"bytes,2,rep,name=servers,proto3" json:"servers,omitempty"` // POOL/SERVER
+	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`     // only this owner's objects; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7986,6 +8059,13 @@ func (x *ExplainRemovalRequest) GetServers() []string {
 		return x.Servers
 	}
 	return nil
+}
+
+func (x *ExplainRemovalRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 type ExplainRemovalResponse struct {
@@ -8242,6 +8322,7 @@ type ListServersRequest struct {
 	// the page before.
 	PageSize      int32  `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	PageToken     string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	Owner         string `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"` // only this owner's objects; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8300,6 +8381,13 @@ func (x *ListServersRequest) GetPageSize() int32 {
 func (x *ListServersRequest) GetPageToken() string {
 	if x != nil {
 		return x.PageToken
+	}
+	return ""
+}
+
+func (x *ListServersRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
 	}
 	return ""
 }
@@ -8614,6 +8702,7 @@ type OperateServersRequest struct {
 	Comment       string                 `protobuf:"bytes,8,opt,name=comment,proto3" json:"comment,omitempty"`                                 // for the history: why
 	Force         bool                   `protobuf:"varint,9,opt,name=force,proto3" json:"force,omitempty"`                                    // make the change even if it takes a service away: see Outage
 	UntilHealthy  bool                   `protobuf:"varint,10,opt,name=until_healthy,json=untilHealthy,proto3" json:"until_healthy,omitempty"` // with wait: and every live node finds them healthy
+	Owner         string                 `protobuf:"bytes,11,opt,name=owner,proto3" json:"owner,omitempty"`                                    // only this owner's objects; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8716,6 +8805,13 @@ func (x *OperateServersRequest) GetUntilHealthy() bool {
 		return x.UntilHealthy
 	}
 	return false
+}
+
+func (x *OperateServersRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 type OperateServersResponse struct {
@@ -11030,6 +11126,7 @@ type TopClientsRequest struct {
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`    // empty: of all
 	By            string                 `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"`        // the sort key: requests (the default), connections, bytes or refusals
 	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"` // how many clients; 0: 20
+	Owner         string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`  // only the clients of this owner's listeners and routes; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11083,6 +11180,13 @@ func (x *TopClientsRequest) GetLimit() uint32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *TopClientsRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 type TopClientsResponse struct {
@@ -11280,6 +11384,7 @@ type ActivityRequest struct {
 	Limit         uint32               `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`      // how many things, up to 1000; 0: 20
 	History       bool                 `protobuf:"varint,7,opt,name=history,proto3" json:"history,omitempty"`  // tell also how the figures have changed; for 100 things at most
 	Contains      string               `protobuf:"bytes,8,opt,name=contains,proto3" json:"contains,omitempty"` // only things with this text in their names
+	Owner         string               `protobuf:"bytes,9,opt,name=owner,proto3" json:"owner,omitempty"`       // only this owner's objects; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11366,6 +11471,13 @@ func (x *ActivityRequest) GetHistory() bool {
 func (x *ActivityRequest) GetContains() string {
 	if x != nil {
 		return x.Contains
+	}
+	return ""
+}
+
+func (x *ActivityRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
 	}
 	return ""
 }
@@ -12083,7 +12195,8 @@ func (x *ActivityCounts) GetClientErrors() uint64 {
 
 type ListCachesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // empty: of all
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`   // empty: of all
+	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"` // only this owner's objects; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12121,6 +12234,13 @@ func (*ListCachesRequest) Descriptor() ([]byte, []int) {
 func (x *ListCachesRequest) GetNode() string {
 	if x != nil {
 		return x.Node
+	}
+	return ""
+}
+
+func (x *ListCachesRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
 	}
 	return ""
 }
@@ -12321,6 +12441,7 @@ type WAFReportRequest struct {
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // empty: of all
 	// This is the id of a refused request. If it is set, the answer has only this request.
 	Id            string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	Owner         string `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"` // only this owner's objects; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12365,6 +12486,13 @@ func (x *WAFReportRequest) GetNode() string {
 func (x *WAFReportRequest) GetId() string {
 	if x != nil {
 		return x.Id
+	}
+	return ""
+}
+
+func (x *WAFReportRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
 	}
 	return ""
 }
@@ -12626,6 +12754,7 @@ type PurgeCacheRequest struct {
 	Path          string   `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`   // the same; without a question mark it stands for all queries
 	Tags          []string `protobuf:"bytes,5,rep,name=tags,proto3" json:"tags,omitempty"`   // tags from Cache-Tag or Surrogate-Key; one match is enough
 	Everything    bool     `protobuf:"varint,6,opt,name=everything,proto3" json:"everything,omitempty"`
+	Owner         string   `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"` // only this owner's objects; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12700,6 +12829,13 @@ func (x *PurgeCacheRequest) GetEverything() bool {
 		return x.Everything
 	}
 	return false
+}
+
+func (x *PurgeCacheRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 type PurgeCacheResponse struct {
@@ -12824,7 +12960,8 @@ type ExplainPathRequest struct {
 	From    string   `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`       // the client's address; empty: 192.0.2.1, which nobody has
 	// The address that the client connects to, with or without a port. Empty: whichever listener has the port.
 	To            string `protobuf:"bytes,5,opt,name=to,proto3" json:"to,omitempty"`
-	Node          string `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"` // empty: all
+	Node          string `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"`   // empty: all
+	Owner         string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"` // only this owner's objects; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12897,6 +13034,13 @@ func (x *ExplainPathRequest) GetTo() string {
 func (x *ExplainPathRequest) GetNode() string {
 	if x != nil {
 		return x.Node
+	}
+	return ""
+}
+
+func (x *ExplainPathRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
 	}
 	return ""
 }
@@ -13769,6 +13913,7 @@ type NodeRequestsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	ConfigJson    []byte                 `protobuf:"bytes,2,opt,name=config_json,json=configJson,proto3" json:"config_json,omitempty"` // its VIPs and listeners
+	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`                             // only the requests that this owner's routes have taken; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13815,6 +13960,13 @@ func (x *NodeRequestsRequest) GetConfigJson() []byte {
 		return x.ConfigJson
 	}
 	return nil
+}
+
+func (x *NodeRequestsRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 type NodeRequestsResponse struct {
@@ -14059,7 +14211,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x04from\x18\x05 \x01(\tR\x04from\x12\x18\n" +
 	"\acomment\x18\x06 \x01(\tR\acomment\x12+\n" +
 	"\achanges\x18\a \x03(\v2\x11.pharos.v1.ChangeR\achanges\x12\x14\n" +
-	"\x05owner\x18\b \x01(\tR\x05owner\"\x8e\x02\n" +
+	"\x05owner\x18\b \x01(\tR\x05owner\"\xa4\x02\n" +
 	"\x0fAuditLogRequest\x120\n" +
 	"\x05since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x0e\n" +
@@ -14069,14 +14221,16 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x05limit\x18\x06 \x01(\x05R\x05limit\x12\x16\n" +
 	"\x06latest\x18\a \x01(\bR\x06latest\x12\x14\n" +
 	"\x05after\x18\b \x01(\tR\x05after\x12-\n" +
-	"\x04wait\x18\t \x01(\v2\x19.google.protobuf.DurationR\x04wait\"\xa0\x01\n" +
+	"\x04wait\x18\t \x01(\v2\x19.google.protobuf.DurationR\x04wait\x12\x14\n" +
+	"\x05owner\x18\n" +
+	" \x01(\tR\x05owner\"\xa0\x01\n" +
 	"\x10AuditLogResponse\x120\n" +
 	"\arecords\x18\x01 \x03(\v2\x16.pharos.v1.AuditRecordR\arecords\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x122\n" +
 	"\n" +
 	"incomplete\x18\x04 \x03(\v2\x12.pharos.v1.UnaskedR\n" +
-	"incomplete\"\xfe\x03\n" +
+	"incomplete\"\x94\x04\n" +
 	"\vAuditRecord\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x12\n" +
@@ -14096,7 +14250,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x05first\x18\x0f \x01(\v2\x1a.google.protobuf.TimestampR\x05first\x12\x14\n" +
 	"\x05drill\x18\x10 \x01(\tR\x05drill\x12\x16\n" +
 	"\x06target\x18\x11 \x01(\tR\x06target\x120\n" +
-	"\x05until\x18\x12 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\"\xb9\x01\n" +
+	"\x05until\x18\x12 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x14\n" +
+	"\x05owner\x18\x13 \x01(\tR\x05owner\"\xb9\x01\n" +
 	"\x10NodeAuditRequest\x12<\n" +
 	"\x05after\x18\x01 \x03(\v2&.pharos.v1.NodeAuditRequest.AfterEntryR\x05after\x12-\n" +
 	"\x04wait\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x04wait\x1a8\n" +
@@ -14181,15 +14336,17 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\vconfig_json\x18\x02 \x01(\fR\n" +
 	"configJson\x12\x1a\n" +
 	"\bdocument\x18\x03 \x01(\fR\bdocument\x12\x14\n" +
-	"\x05owner\x18\x04 \x01(\tR\x05owner\"\x0f\n" +
-	"\rStatusRequest\"\x81\x02\n" +
+	"\x05owner\x18\x04 \x01(\tR\x05owner\"%\n" +
+	"\rStatusRequest\x12\x14\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\"\x97\x02\n" +
 	"\x0eStatusResponse\x121\n" +
 	"\x04node\x18\x01 \x01(\v2\x1d.pharos.v1.NodeStatusResponseR\x04node\x12+\n" +
 	"\amembers\x18\x02 \x03(\v2\x11.pharos.v1.MemberR\amembers\x12\x16\n" +
 	"\x06leader\x18\x03 \x01(\tR\x06leader\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\x04R\aversion\x12&\n" +
 	"\x05trial\x18\x05 \x01(\v2\x10.pharos.v1.TrialR\x05trial\x125\n" +
-	"\bregistry\x18\x06 \x01(\v2\x19.pharos.v1.RegistryStatusR\bregistry\"\x14\n" +
+	"\bregistry\x18\x06 \x01(\v2\x19.pharos.v1.RegistryStatusR\bregistry\x12\x14\n" +
+	"\x05owner\x18\a \x01(\tR\x05owner\"\x14\n" +
 	"\x12GetRegistryRequest\"\xda\x01\n" +
 	"\x0eRegistryStatus\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\tR\x04mode\x12.\n" +
@@ -14214,10 +14371,11 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\"3\n" +
 	"\x15AcceptRemovalResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\"c\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"y\n" +
 	"\fWatchRequest\x12*\n" +
 	"\x0eafter_revision\x18\x01 \x01(\x04H\x00R\rafterRevision\x88\x01\x01\x12\x14\n" +
-	"\x05kinds\x18\x02 \x03(\tR\x05kindsB\x11\n" +
+	"\x05kinds\x18\x02 \x03(\tR\x05kinds\x12\x14\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05ownerB\x11\n" +
 	"\x0f_after_revision\"\x99\x02\n" +
 	"\x05Event\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x12\n" +
@@ -14267,12 +14425,14 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x04ends\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04ends\x122\n" +
 	"\x06renews\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x06renews\x12\x18\n" +
 	"\atrouble\x18\x06 \x01(\tR\atrouble\x12$\n" +
-	"\x0ersa_only_names\x18\a \x03(\tR\frsaOnlyNames\"\x19\n" +
-	"\x17ListCertificatesRequest\"\\\n" +
+	"\x0ersa_only_names\x18\a \x03(\tR\frsaOnlyNames\"/\n" +
+	"\x17ListCertificatesRequest\x12\x14\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\"\\\n" +
 	"\x18ListCertificatesResponse\x12@\n" +
-	"\fcertificates\x18\x01 \x03(\v2\x1c.pharos.v1.CertificateStatusR\fcertificates\"-\n" +
+	"\fcertificates\x18\x01 \x03(\v2\x1c.pharos.v1.CertificateStatusR\fcertificates\"C\n" +
 	"\x17RenewCertificateRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x1a\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\"\x1a\n" +
 	"\x18RenewCertificateResponse\"\x87\x01\n" +
 	"\x0eSteeringStatus\x12\x0e\n" +
 	"\x02on\x18\x01 \x01(\bR\x02on\x12\x16\n" +
@@ -14515,18 +14675,19 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x0eRotationMember\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\x05R\x04step\x12\x14\n" +
-	"\x05alive\x18\x03 \x01(\bR\x05alive\"\x90\x01\n" +
+	"\x05alive\x18\x03 \x01(\bR\x05alive\"\xa6\x01\n" +
 	"\x15CreateAPITokenRequest\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x125\n" +
 	"\blifetime\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\blifetime\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x18\n" +
-	"\acomment\x18\x04 \x01(\tR\acomment\"]\n" +
+	"\acomment\x18\x04 \x01(\tR\acomment\x12\x14\n" +
+	"\x05owner\x18\x05 \x01(\tR\x05owner\"]\n" +
 	"\x16CreateAPITokenResponse\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12-\n" +
 	"\adetails\x18\x02 \x01(\v2\x13.pharos.v1.APITokenR\adetails\"\x16\n" +
 	"\x14ListAPITokensRequest\"D\n" +
 	"\x15ListAPITokensResponse\x12+\n" +
-	"\x06tokens\x18\x01 \x03(\v2\x13.pharos.v1.APITokenR\x06tokens\"\xc4\x02\n" +
+	"\x06tokens\x18\x01 \x03(\v2\x13.pharos.v1.APITokenR\x06tokens\"\xda\x02\n" +
 	"\bAPIToken\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x18\n" +
@@ -14536,7 +14697,9 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\aexpires\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x124\n" +
 	"\arevoked\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\arevoked\x12.\n" +
 	"\x04used\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x04used\x12\x14\n" +
-	"\x05state\x18\t \x01(\tR\x05state\"+\n" +
+	"\x05state\x18\t \x01(\tR\x05state\x12\x14\n" +
+	"\x05owner\x18\n" +
+	" \x01(\tR\x05owner\"+\n" +
 	"\x15RevokeAPITokenRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x18\n" +
 	"\x16RevokeAPITokenResponse\"\x93\x01\n" +
@@ -14553,10 +14716,11 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\tin_flight\x18\x05 \x01(\x05R\binFlight\x12:\n" +
 	"\vlinger_took\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"lingerTook\x126\n" +
-	"\tshut_took\x18\a \x01(\v2\x19.google.protobuf.DurationR\bshutTook\"E\n" +
+	"\tshut_took\x18\a \x01(\v2\x19.google.protobuf.DurationR\bshutTook\"[\n" +
 	"\x15ExplainRemovalRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
-	"\aservers\x18\x02 \x03(\tR\aservers\"\x8f\x01\n" +
+	"\aservers\x18\x02 \x03(\tR\aservers\x12\x14\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05owner\"\x8f\x01\n" +
 	"\x16ExplainRemovalResponse\x12)\n" +
 	"\x06outage\x18\x01 \x01(\v2\x11.pharos.v1.OutageR\x06outage\x12\x1c\n" +
 	"\tremaining\x18\x02 \x03(\tR\tremaining\x12,\n" +
@@ -14569,13 +14733,14 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12'\n" +
 	"\x0fcontrol_address\x18\x02 \x01(\tR\x0econtrolAddress\x12\x14\n" +
 	"\x05reads\x18\x03 \x03(\tR\x05reads\"\x12\n" +
-	"\x10RegisterResponse\"x\n" +
+	"\x10RegisterResponse\"\x8e\x01\n" +
 	"\x12ListServersRequest\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1b\n" +
 	"\tpage_size\x18\x03 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x04 \x01(\tR\tpageToken\"\xb4\x01\n" +
+	"page_token\x18\x04 \x01(\tR\tpageToken\x12\x14\n" +
+	"\x05owner\x18\x05 \x01(\tR\x05owner\"\xb4\x01\n" +
 	"\x13ListServersResponse\x12+\n" +
 	"\aservers\x18\x01 \x03(\v2\x11.pharos.v1.ServerR\aservers\x12,\n" +
 	"\aunasked\x18\x02 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\x12\x1a\n" +
@@ -14599,7 +14764,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x06status\x18\x02 \x01(\v2\x17.pharos.v1.ServerStatusR\x06status\"5\n" +
 	"\aUnasked\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xd8\x02\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xee\x02\n" +
 	"\x15OperateServersRequest\x12\x18\n" +
 	"\aservers\x18\x01 \x03(\tR\aservers\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1b\n" +
@@ -14612,7 +14777,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\acomment\x18\b \x01(\tR\acomment\x12\x14\n" +
 	"\x05force\x18\t \x01(\bR\x05force\x12#\n" +
 	"\runtil_healthy\x18\n" +
-	" \x01(\bR\funtilHealthyB\t\n" +
+	" \x01(\bR\funtilHealthy\x12\x14\n" +
+	"\x05owner\x18\v \x01(\tR\x05ownerB\t\n" +
 	"\a_weight\"\x94\x02\n" +
 	"\x16OperateServersResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12+\n" +
@@ -14776,11 +14942,12 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\acomment\x18\x03 \x01(\tR\acomment\x120\n" +
 	"\x05since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
 	"\x05until\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12-\n" +
-	"\x04left\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x04left\"M\n" +
+	"\x04left\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x04left\"c\n" +
 	"\x11TopClientsRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\tR\x02by\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"s\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x14\n" +
+	"\x05owner\x18\x04 \x01(\tR\x05owner\"s\n" +
 	"\x12TopClientsResponse\x12/\n" +
 	"\aclients\x18\x01 \x03(\v2\x15.pharos.v1.ClientLoadR\aclients\x12,\n" +
 	"\aunasked\x18\x02 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\"F\n" +
@@ -14793,7 +14960,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\vconnections\x18\x03 \x01(\x01R\vconnections\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x01R\x05bytes\x12\x1a\n" +
 	"\brefusals\x18\x05 \x01(\x01R\brefusals\x12\x14\n" +
-	"\x05nodes\x18\x06 \x03(\tR\x05nodes\"\xda\x01\n" +
+	"\x05nodes\x18\x06 \x03(\tR\x05nodes\"\xf0\x01\n" +
 	"\x0fActivityRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x14\n" +
@@ -14802,7 +14969,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x02by\x18\x05 \x01(\tR\x02by\x12\x14\n" +
 	"\x05limit\x18\x06 \x01(\rR\x05limit\x12\x18\n" +
 	"\ahistory\x18\a \x01(\bR\ahistory\x12\x1a\n" +
-	"\bcontains\x18\b \x01(\tR\bcontains\"\x87\x01\n" +
+	"\bcontains\x18\b \x01(\tR\bcontains\x12\x14\n" +
+	"\x05owner\x18\t \x01(\tR\x05owner\"\x87\x01\n" +
 	"\x10ActivityResponse\x123\n" +
 	"\n" +
 	"activities\x18\x01 \x03(\v2\x13.pharos.v1.ActivityR\n" +
@@ -14863,9 +15031,10 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\bbytes_in\x18\x05 \x01(\x04R\abytesIn\x12\x1b\n" +
 	"\tbytes_out\x18\x06 \x01(\x04R\bbytesOut\x12\x18\n" +
 	"\alatency\x18\a \x03(\x04R\alatency\x12#\n" +
-	"\rclient_errors\x18\b \x01(\x04R\fclientErrors\"'\n" +
+	"\rclient_errors\x18\b \x01(\x04R\fclientErrors\"=\n" +
 	"\x11ListCachesRequest\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\"w\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\"w\n" +
 	"\x12ListCachesResponse\x123\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x1d.pharos.v1.NodeCachesResponseR\x05nodes\x12,\n" +
 	"\aunasked\x18\x02 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\"X\n" +
@@ -14878,10 +15047,11 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\aentries\x18\x03 \x01(\x03R\aentries\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\x12\x12\n" +
 	"\x04hits\x18\x05 \x01(\x04R\x04hits\x12\x16\n" +
-	"\x06misses\x18\x06 \x01(\x04R\x06misses\"6\n" +
+	"\x06misses\x18\x06 \x01(\x04R\x06misses\"L\n" +
 	"\x10WAFReportRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\"y\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05owner\"y\n" +
 	"\x11WAFReportResponse\x126\n" +
 	"\x05nodes\x18\x01 \x03(\v2 .pharos.v1.NodeWAFReportResponseR\x05nodes\x12,\n" +
 	"\aunasked\x18\x02 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\"^\n" +
@@ -14903,7 +15073,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	" \x01(\tR\x02id\x12.\n" +
 	"\x04time\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
 	"\x06client\x18\f \x01(\tR\x06client\x12\x1c\n" +
-	"\texclusion\x18\r \x01(\tR\texclusion\"\xa1\x01\n" +
+	"\texclusion\x18\r \x01(\tR\texclusion\"\xb7\x01\n" +
 	"\x11PurgeCacheRequest\x12\x1a\n" +
 	"\blistener\x18\x01 \x01(\tR\blistener\x12\x14\n" +
 	"\x05route\x18\x02 \x01(\tR\x05route\x12\x12\n" +
@@ -14912,21 +15082,23 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x04tags\x18\x05 \x03(\tR\x04tags\x12\x1e\n" +
 	"\n" +
 	"everything\x18\x06 \x01(\bR\n" +
-	"everything\"v\n" +
+	"everything\x12\x14\n" +
+	"\x05owner\x18\a \x01(\tR\x05owner\"v\n" +
 	"\x12PurgeCacheResponse\x122\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x1c.pharos.v1.NodePurgeResponseR\x05nodes\x12,\n" +
 	"\aunasked\x18\x02 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\"W\n" +
 	"\x11NodePurgeResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aentries\x18\x02 \x01(\x03R\aentries\x12\x14\n" +
-	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\"\x90\x01\n" +
+	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\"\xa6\x01\n" +
 	"\x12ExplainPathRequest\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x16\n" +
 	"\x06method\x18\x02 \x01(\tR\x06method\x12\x18\n" +
 	"\aheaders\x18\x03 \x03(\tR\aheaders\x12\x12\n" +
 	"\x04from\x18\x04 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x05 \x01(\tR\x02to\x12\x12\n" +
-	"\x04node\x18\x06 \x01(\tR\x04node\"u\n" +
+	"\x04node\x18\x06 \x01(\tR\x04node\x12\x14\n" +
+	"\x05owner\x18\a \x01(\tR\x05owner\"u\n" +
 	"\x13ExplainPathResponse\x120\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x1a.pharos.v1.PathExplanationR\x05nodes\x12,\n" +
 	"\aunasked\x18\x02 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\"\xd4\x05\n" +
@@ -15003,11 +15175,12 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x05pools\x18\x03 \x01(\tR\x05pools\x12\x16\n" +
 	"\x06answer\x18\x04 \x01(\tR\x06answer\x12\x12\n" +
 	"\x04host\x18\x05 \x01(\tR\x04host\x12\x16\n" +
-	"\x06target\x18\x06 \x01(\tR\x06target\"J\n" +
+	"\x06target\x18\x06 \x01(\tR\x06target\"`\n" +
 	"\x13NodeRequestsRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1f\n" +
 	"\vconfig_json\x18\x02 \x01(\fR\n" +
-	"configJson\"`\n" +
+	"configJson\x12\x14\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05owner\"`\n" +
 	"\x14NodeRequestsResponse\x12,\n" +
 	"\x05moves\x18\x01 \x03(\v2\x16.pharos.v1.RequestMoveR\x05moves\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\x04R\brequests2\xea\x1b\n" +

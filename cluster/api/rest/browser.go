@@ -35,12 +35,13 @@ const (
 
 // user says who uses the dashboard.
 type user struct {
-	ID   string     `json:"id"` // for userHeader
-	Name string     `json:"name"`
-	Role string     `json:"role"`           // view, operate or admin
-	By   string     `json:"by"`             // token or certificate
-	Ends *time.Time `json:"ends,omitempty"` // when the token or certificate expires
-	Node string     `json:"node"`           // The browser is connected to this node.
+	ID    string     `json:"id"` // for userHeader
+	Name  string     `json:"name"`
+	Role  string     `json:"role"`            // view, operate or admin
+	Owner string     `json:"owner,omitempty"` // of a token that acts only for one
+	By    string     `json:"by"`              // token or certificate
+	Ends  *time.Time `json:"ends,omitempty"`  // when the token or certificate expires
+	Node  string     `json:"node"`            // The browser is connected to this node.
 }
 
 // browse answers requests that only browsers send, and says whether this was one.
@@ -132,7 +133,7 @@ func (c *call) answerUser(id string) {
 		return
 	}
 	from := found.(security.Caller)
-	u := user{ID: id, Name: from.Name, Role: cmp.Or(from.Role.String(), security.Admin.String()), By: "certificate", Node: c.Node}
+	u := user{ID: id, Name: from.Name, Role: cmp.Or(from.Role.String(), security.Admin.String()), Owner: from.Owner, By: "certificate", Node: c.Node}
 	if from.Token {
 		u.By = "token"
 	}

@@ -32,7 +32,7 @@ func ChangeList(all []diff.Change) []*pharosv1.Change {
 // AuditRecord converts a record of the audit log.
 func AuditRecord(r audit.Record) *pharosv1.AuditRecord {
 	return &pharosv1.AuditRecord{
-		Id: r.ID, Time: timestamppb.New(r.Time), Node: r.Node, By: r.By, Role: r.Role, From: r.From, Action: r.Action, Object: r.Object,
+		Id: r.ID, Time: timestamppb.New(r.Time), Node: r.Node, By: r.By, Role: r.Role, Owner: r.Owner, From: r.From, Action: r.Action, Object: r.Object,
 		Outcome: r.Outcome, Reason: r.Reason, VersionBefore: r.Before, Version: r.Version, Comment: r.Comment, Count: r.Count,
 		Drill: r.Drill, Target: r.Target, Until: Time(r.Until), First: Time(r.Since),
 	}

@@ -86,6 +86,7 @@ type apiTokenView struct {
 	Token   string     `json:"token,omitempty"` // the secret, when it was just created
 	Name    string     `json:"name"`
 	Role    string     `json:"role"`
+	Owner   string     `json:"owner,omitempty"`
 	State   string     `json:"state"`
 	Comment string     `json:"comment"`
 	By      string     `json:"by"`
@@ -97,7 +98,7 @@ type apiTokenView struct {
 
 func apiTokenViewOf(t *pharosv1.APIToken) apiTokenView {
 	return apiTokenView{
-		Name: t.GetName(), Role: t.GetRole(), State: t.GetState(), Comment: t.GetComment(), By: t.GetBy(),
+		Name: t.GetName(), Role: t.GetRole(), Owner: t.GetOwner(), State: t.GetState(), Comment: t.GetComment(), By: t.GetBy(),
 		Created: cli.Timestamp(t.GetCreated()), Expires: cli.Timestamp(t.GetExpires()), Revoked: cli.Timestamp(t.GetRevoked()), Used: cli.Timestamp(t.GetUsed()),
 	}
 }
