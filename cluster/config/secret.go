@@ -11,6 +11,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/config/credential"
 	"github.com/pharos-lb/pharos/cluster/config/diag"
+	"github.com/pharos-lb/pharos/cluster/config/formats"
 	"github.com/pharos-lb/pharos/cluster/config/schema"
 )
 
@@ -110,11 +111,50 @@ func (c Config) MapPasswords(change func(purpose, secret string) (string, error)
 	return c, nil
 }
 
+// placeholder finds what a shell, a template or the CLI should have replaced: ${NAME}, ${env:NAME}, ${{ secrets.NAME }},
+// or a text that is only $LONG_NAME. It is narrow, so that a generated password does not match.
+var placeholder = formats.LazyRegexp(`\$\{[A-Za-z_]\w*(:[^}]*)?\}|\$\{\{[\w .-]+\}\}|^\$[A-Z][A-Z0-9]*(_[A-Z0-9]+)+$`)
+
+// unresolved does not quote the placeholder, which may be a part of the secret after all.
+const unresolved = `has a placeholder such as ${NAME}, which would become the secret itself: use "pharos secrets seal", ` +
+	`or write ${env:PHAROS_VAR_NAME} or ${file:PATH}, which only pharos apply, diff and check resolve`
+
+// credentialPlaceholder is narrower than placeholder, since credentials also have variables and regular expressions.
+var credentialPlaceholder = formats.LazyRegexp(`(^|[^$])\$\{((env|file):|[A-Z][A-Z0-9_]*(:[^}]*)?\})`)
+
+// unresolvedCredentials returns an error for each credential with a placeholder, unless the present configuration has
+// the same text there. The arguments of a command may be a script with variables of its own.
+func (c Config) unresolvedCredentials(present Config) (errs diag.FieldErrors) {
+	stored := sync.OnceValue(func() map[string]string {
+		all := map[string]string{}
+		present.MapCredentials(func(one credential.Credential) string {
+			all[one.Place()] = one.Text
+			return one.Text
+		})
+		return all
+	})
+	c.MapCredentials(func(one credential.Credential) string {
+		if !strings.Contains(one.Text, "${") {
+			return one.Text
+		}
+		found := credentialPlaceholder().FindStringSubmatch(one.Text)
+		if found != nil && (found[3] != "" || !one.IsArgument()) && stored()[one.Place()] != one.Text {
+			errs.Add(diag.FieldError{Path: one.Trail.Path(), Message: unresolved})
+		}
+		return one.Text
+	})
+	return errs
+}
+
 // opened returns a secret in clear text. known is false if it is sealed and cannot be opened here. noun is what
 // an error calls the secret.
 func (c *Checker) opened(path, noun, purpose string, s Secret) (clear Secret, known bool) {
 	encoded, sealed := strings.CutPrefix(string(s), credential.SealedPrefix)
 	if !sealed {
+		if c.Source != nil && placeholder().MatchString(string(s)) {
+			c.Add(path, "%s", unresolved)
+			return "", false
+		}
 		return s, true
 	}
 	if b, err := base64.StdEncoding.Strict().DecodeString(strings.TrimSpace(encoded)); err != nil || len(b) == 0 {

@@ -156,3 +156,6 @@ type Opener func(purpose, sealed string) (clear string, err error)
 
 // IsHash reports whether the text is the hash of a password.
 func (c Credential) IsHash() bool { return c.kind == passwordHash }
+
+// IsArgument reports whether the text is an argument of a health check's command.
+func (c Credential) IsArgument() bool { return c.kind == checkArgument }
