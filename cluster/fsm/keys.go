@@ -16,6 +16,7 @@ const (
 	TicketKeys KeyKind = "ticket" // These keys protect TLS session tickets.
 	CookieKeys KeyKind = "cookie" // These keys protect persistence cookies.
 	ACMEKeys   KeyKind = "acme"   // These are the account keys for ACME CAs.
+	GitKeys    KeyKind = "git"    // These keys open the values from "pharos secrets seal".
 )
 
 // KeySet is the keys of one kind, the oldest first.
@@ -40,7 +41,7 @@ const maxKeys = 16
 // If the present version is another one, the result is ErrConflict. So it does no harm if two
 // nodes both consider themselves the leader and replace the keys at the same time.
 type PutKeys struct {
-	Kind KeyKind `json:"kind" words:"ticket cookie acme"`
+	Kind KeyKind `json:"kind" words:"ticket cookie acme git"`
 	Base uint64  `json:"base"`
 	Keys []Key   `json:"keys" max:"16"`
 }

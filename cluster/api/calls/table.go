@@ -5,6 +5,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/listing"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/security"
 )
 
@@ -130,6 +131,10 @@ var All = []Call{
 		Advice: runAgain, Repeat: always, Routes: post("/v1/operators/{name}:revoke"),
 	},
 	{Name: "Rotate", Role: security.Admin, CatchUp: true, Routes: post("/v1/rotations")},
+	{
+		Name: "Seal", Role: security.Admin, CatchUp: true, Record: object(func(q *pharosv1.SealRequest) string { return "a secret of " + config.OwnerName(q.GetOwner()) }),
+		Advice: runAgain, Repeat: always, Routes: post("/v1/secrets:seal"),
+	},
 	{Name: "ListAPITokens", Role: security.View, CatchUp: true, Routes: get("/v1/tokens")},
 	{
 		Name: "CreateAPIToken", Role: security.Admin, Scope: WholeCluster,

@@ -7245,6 +7245,102 @@ func (*RevokeOperatorResponse) Descriptor() ([]byte, []int) {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{92}
 }
 
+type SealRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Value         string                 `protobuf:"bytes,1,opt,name=value,proto3" json:"value,omitempty"` // the secret in clear text, at most 32 KiB
+	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"` // whose documents may use it; empty: those of the platform
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SealRequest) Reset() {
+	*x = SealRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SealRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SealRequest) ProtoMessage() {}
+
+func (x *SealRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SealRequest.ProtoReflect.Descriptor instead.
+func (*SealRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{93}
+}
+
+func (x *SealRequest) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+func (x *SealRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+type SealResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Sealed        string                 `protobuf:"bytes,1,opt,name=sealed,proto3" json:"sealed,omitempty"` // what a document has in place of the secret
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SealResponse) Reset() {
+	*x = SealResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SealResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SealResponse) ProtoMessage() {}
+
+func (x *SealResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SealResponse.ProtoReflect.Descriptor instead.
+func (*SealResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{94}
+}
+
+func (x *SealResponse) GetSealed() string {
+	if x != nil {
+		return x.Sealed
+	}
+	return ""
+}
+
 type RotateRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Secret        string                 `protobuf:"bytes,1,opt,name=secret,proto3" json:"secret,omitempty"` // "gossip-key", "ca" or "secrets"
@@ -7256,7 +7352,7 @@ type RotateRequest struct {
 
 func (x *RotateRequest) Reset() {
 	*x = RotateRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7268,7 +7364,7 @@ func (x *RotateRequest) String() string {
 func (*RotateRequest) ProtoMessage() {}
 
 func (x *RotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7281,7 +7377,7 @@ func (x *RotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRequest.ProtoReflect.Descriptor instead.
 func (*RotateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{93}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *RotateRequest) GetSecret() string {
@@ -7319,7 +7415,7 @@ type RotateResponse struct {
 
 func (x *RotateResponse) Reset() {
 	*x = RotateResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7331,7 +7427,7 @@ func (x *RotateResponse) String() string {
 func (*RotateResponse) ProtoMessage() {}
 
 func (x *RotateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7344,7 +7440,7 @@ func (x *RotateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateResponse.ProtoReflect.Descriptor instead.
 func (*RotateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{94}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *RotateResponse) GetId() string {
@@ -7393,7 +7489,7 @@ type RotationMember struct {
 
 func (x *RotationMember) Reset() {
 	*x = RotationMember{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7405,7 +7501,7 @@ func (x *RotationMember) String() string {
 func (*RotationMember) ProtoMessage() {}
 
 func (x *RotationMember) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7418,7 +7514,7 @@ func (x *RotationMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotationMember.ProtoReflect.Descriptor instead.
 func (*RotationMember) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{95}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *RotationMember) GetName() string {
@@ -7455,7 +7551,7 @@ type CreateAPITokenRequest struct {
 
 func (x *CreateAPITokenRequest) Reset() {
 	*x = CreateAPITokenRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7467,7 +7563,7 @@ func (x *CreateAPITokenRequest) String() string {
 func (*CreateAPITokenRequest) ProtoMessage() {}
 
 func (x *CreateAPITokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7480,7 +7576,7 @@ func (x *CreateAPITokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAPITokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateAPITokenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{96}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *CreateAPITokenRequest) GetRole() string {
@@ -7528,7 +7624,7 @@ type CreateAPITokenResponse struct {
 
 func (x *CreateAPITokenResponse) Reset() {
 	*x = CreateAPITokenResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7540,7 +7636,7 @@ func (x *CreateAPITokenResponse) String() string {
 func (*CreateAPITokenResponse) ProtoMessage() {}
 
 func (x *CreateAPITokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7553,7 +7649,7 @@ func (x *CreateAPITokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAPITokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateAPITokenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{97}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *CreateAPITokenResponse) GetToken() string {
@@ -7578,7 +7674,7 @@ type ListAPITokensRequest struct {
 
 func (x *ListAPITokensRequest) Reset() {
 	*x = ListAPITokensRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7590,7 +7686,7 @@ func (x *ListAPITokensRequest) String() string {
 func (*ListAPITokensRequest) ProtoMessage() {}
 
 func (x *ListAPITokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7603,7 +7699,7 @@ func (x *ListAPITokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAPITokensRequest.ProtoReflect.Descriptor instead.
 func (*ListAPITokensRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{98}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{100}
 }
 
 type ListAPITokensResponse struct {
@@ -7615,7 +7711,7 @@ type ListAPITokensResponse struct {
 
 func (x *ListAPITokensResponse) Reset() {
 	*x = ListAPITokensResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7627,7 +7723,7 @@ func (x *ListAPITokensResponse) String() string {
 func (*ListAPITokensResponse) ProtoMessage() {}
 
 func (x *ListAPITokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7640,7 +7736,7 @@ func (x *ListAPITokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAPITokensResponse.ProtoReflect.Descriptor instead.
 func (*ListAPITokensResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{99}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ListAPITokensResponse) GetTokens() []*APIToken {
@@ -7669,7 +7765,7 @@ type APIToken struct {
 
 func (x *APIToken) Reset() {
 	*x = APIToken{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7681,7 +7777,7 @@ func (x *APIToken) String() string {
 func (*APIToken) ProtoMessage() {}
 
 func (x *APIToken) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7694,7 +7790,7 @@ func (x *APIToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use APIToken.ProtoReflect.Descriptor instead.
 func (*APIToken) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{100}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *APIToken) GetName() string {
@@ -7776,7 +7872,7 @@ type RevokeAPITokenRequest struct {
 
 func (x *RevokeAPITokenRequest) Reset() {
 	*x = RevokeAPITokenRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7788,7 +7884,7 @@ func (x *RevokeAPITokenRequest) String() string {
 func (*RevokeAPITokenRequest) ProtoMessage() {}
 
 func (x *RevokeAPITokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7801,7 +7897,7 @@ func (x *RevokeAPITokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeAPITokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeAPITokenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{101}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RevokeAPITokenRequest) GetName() string {
@@ -7819,7 +7915,7 @@ type RevokeAPITokenResponse struct {
 
 func (x *RevokeAPITokenResponse) Reset() {
 	*x = RevokeAPITokenResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7831,7 +7927,7 @@ func (x *RevokeAPITokenResponse) String() string {
 func (*RevokeAPITokenResponse) ProtoMessage() {}
 
 func (x *RevokeAPITokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7844,7 +7940,7 @@ func (x *RevokeAPITokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeAPITokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeAPITokenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{102}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{104}
 }
 
 type DrainRequest struct {
@@ -7859,7 +7955,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7871,7 +7967,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7884,7 +7980,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{103}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *DrainRequest) GetDeadline() *durationpb.Duration {
@@ -7930,7 +8026,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7942,7 +8038,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7955,7 +8051,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{104}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *DrainResponse) GetFinished() int32 {
@@ -8019,7 +8115,7 @@ type ExplainRemovalRequest struct {
 
 func (x *ExplainRemovalRequest) Reset() {
 	*x = ExplainRemovalRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8031,7 +8127,7 @@ func (x *ExplainRemovalRequest) String() string {
 func (*ExplainRemovalRequest) ProtoMessage() {}
 
 func (x *ExplainRemovalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8044,7 +8140,7 @@ func (x *ExplainRemovalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRemovalRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRemovalRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{105}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ExplainRemovalRequest) GetNode() string {
@@ -8081,7 +8177,7 @@ type ExplainRemovalResponse struct {
 
 func (x *ExplainRemovalResponse) Reset() {
 	*x = ExplainRemovalResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8093,7 +8189,7 @@ func (x *ExplainRemovalResponse) String() string {
 func (*ExplainRemovalResponse) ProtoMessage() {}
 
 func (x *ExplainRemovalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8106,7 +8202,7 @@ func (x *ExplainRemovalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRemovalResponse.ProtoReflect.Descriptor instead.
 func (*ExplainRemovalResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{106}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ExplainRemovalResponse) GetOutage() *Outage {
@@ -8140,7 +8236,7 @@ type UndrainRequest struct {
 
 func (x *UndrainRequest) Reset() {
 	*x = UndrainRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8152,7 +8248,7 @@ func (x *UndrainRequest) String() string {
 func (*UndrainRequest) ProtoMessage() {}
 
 func (x *UndrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8165,7 +8261,7 @@ func (x *UndrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndrainRequest.ProtoReflect.Descriptor instead.
 func (*UndrainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{107}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *UndrainRequest) GetOnlyTemporary() bool {
@@ -8190,7 +8286,7 @@ type UndrainResponse struct {
 
 func (x *UndrainResponse) Reset() {
 	*x = UndrainResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8202,7 +8298,7 @@ func (x *UndrainResponse) String() string {
 func (*UndrainResponse) ProtoMessage() {}
 
 func (x *UndrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8215,7 +8311,7 @@ func (x *UndrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndrainResponse.ProtoReflect.Descriptor instead.
 func (*UndrainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{108}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{110}
 }
 
 type RegisterRequest struct {
@@ -8229,7 +8325,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8241,7 +8337,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8254,7 +8350,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{109}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *RegisterRequest) GetName() string {
@@ -8286,7 +8382,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8298,7 +8394,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8311,7 +8407,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{110}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{112}
 }
 
 type ListServersRequest struct {
@@ -8329,7 +8425,7 @@ type ListServersRequest struct {
 
 func (x *ListServersRequest) Reset() {
 	*x = ListServersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8341,7 +8437,7 @@ func (x *ListServersRequest) String() string {
 func (*ListServersRequest) ProtoMessage() {}
 
 func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8354,7 +8450,7 @@ func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersRequest.ProtoReflect.Descriptor instead.
 func (*ListServersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{111}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ListServersRequest) GetPool() string {
@@ -8404,7 +8500,7 @@ type ListServersResponse struct {
 
 func (x *ListServersResponse) Reset() {
 	*x = ListServersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8416,7 +8512,7 @@ func (x *ListServersResponse) String() string {
 func (*ListServersResponse) ProtoMessage() {}
 
 func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8429,7 +8525,7 @@ func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersResponse.ProtoReflect.Descriptor instead.
 func (*ListServersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{112}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ListServersResponse) GetServers() []*Server {
@@ -8480,7 +8576,7 @@ type Server struct {
 
 func (x *Server) Reset() {
 	*x = Server{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8492,7 +8588,7 @@ func (x *Server) String() string {
 func (*Server) ProtoMessage() {}
 
 func (x *Server) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8505,7 +8601,7 @@ func (x *Server) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Server.ProtoReflect.Descriptor instead.
 func (*Server) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{113}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Server) GetId() string {
@@ -8596,7 +8692,7 @@ type ServerOnNode struct {
 
 func (x *ServerOnNode) Reset() {
 	*x = ServerOnNode{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8608,7 +8704,7 @@ func (x *ServerOnNode) String() string {
 func (*ServerOnNode) ProtoMessage() {}
 
 func (x *ServerOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8621,7 +8717,7 @@ func (x *ServerOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerOnNode.ProtoReflect.Descriptor instead.
 func (*ServerOnNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{114}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ServerOnNode) GetNode() string {
@@ -8648,7 +8744,7 @@ type Unasked struct {
 
 func (x *Unasked) Reset() {
 	*x = Unasked{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8660,7 +8756,7 @@ func (x *Unasked) String() string {
 func (*Unasked) ProtoMessage() {}
 
 func (x *Unasked) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8673,7 +8769,7 @@ func (x *Unasked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unasked.ProtoReflect.Descriptor instead.
 func (*Unasked) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{115}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Unasked) GetNode() string {
@@ -8709,7 +8805,7 @@ type OperateServersRequest struct {
 
 func (x *OperateServersRequest) Reset() {
 	*x = OperateServersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8721,7 +8817,7 @@ func (x *OperateServersRequest) String() string {
 func (*OperateServersRequest) ProtoMessage() {}
 
 func (x *OperateServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8734,7 +8830,7 @@ func (x *OperateServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperateServersRequest.ProtoReflect.Descriptor instead.
 func (*OperateServersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{116}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *OperateServersRequest) GetServers() []string {
@@ -8828,7 +8924,7 @@ type OperateServersResponse struct {
 
 func (x *OperateServersResponse) Reset() {
 	*x = OperateServersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8840,7 +8936,7 @@ func (x *OperateServersResponse) String() string {
 func (*OperateServersResponse) ProtoMessage() {}
 
 func (x *OperateServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8853,7 +8949,7 @@ func (x *OperateServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperateServersResponse.ProtoReflect.Descriptor instead.
 func (*OperateServersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{117}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *OperateServersResponse) GetRevision() uint64 {
@@ -8909,7 +9005,7 @@ type UnhealthyServer struct {
 
 func (x *UnhealthyServer) Reset() {
 	*x = UnhealthyServer{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8921,7 +9017,7 @@ func (x *UnhealthyServer) String() string {
 func (*UnhealthyServer) ProtoMessage() {}
 
 func (x *UnhealthyServer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8934,7 +9030,7 @@ func (x *UnhealthyServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnhealthyServer.ProtoReflect.Descriptor instead.
 func (*UnhealthyServer) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{118}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *UnhealthyServer) GetServer() string {
@@ -8967,7 +9063,7 @@ type WaitAppliedRequest struct {
 
 func (x *WaitAppliedRequest) Reset() {
 	*x = WaitAppliedRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8979,7 +9075,7 @@ func (x *WaitAppliedRequest) String() string {
 func (*WaitAppliedRequest) ProtoMessage() {}
 
 func (x *WaitAppliedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8992,7 +9088,7 @@ func (x *WaitAppliedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitAppliedRequest.ProtoReflect.Descriptor instead.
 func (*WaitAppliedRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{119}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *WaitAppliedRequest) GetRevision() uint64 {
@@ -9012,7 +9108,7 @@ type WaitAppliedResponse struct {
 
 func (x *WaitAppliedResponse) Reset() {
 	*x = WaitAppliedResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9024,7 +9120,7 @@ func (x *WaitAppliedResponse) String() string {
 func (*WaitAppliedResponse) ProtoMessage() {}
 
 func (x *WaitAppliedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9037,7 +9133,7 @@ func (x *WaitAppliedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitAppliedResponse.ProtoReflect.Descriptor instead.
 func (*WaitAppliedResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{120}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *WaitAppliedResponse) GetApplyError() string {
@@ -9063,7 +9159,7 @@ type SubmitRequest struct {
 
 func (x *SubmitRequest) Reset() {
 	*x = SubmitRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9075,7 +9171,7 @@ func (x *SubmitRequest) String() string {
 func (*SubmitRequest) ProtoMessage() {}
 
 func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9088,7 +9184,7 @@ func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitRequest.ProtoReflect.Descriptor instead.
 func (*SubmitRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{121}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *SubmitRequest) GetCommand() []byte {
@@ -9108,7 +9204,7 @@ type SubmitResponse struct {
 
 func (x *SubmitResponse) Reset() {
 	*x = SubmitResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9120,7 +9216,7 @@ func (x *SubmitResponse) String() string {
 func (*SubmitResponse) ProtoMessage() {}
 
 func (x *SubmitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9133,7 +9229,7 @@ func (x *SubmitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitResponse.ProtoReflect.Descriptor instead.
 func (*SubmitResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{122}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *SubmitResponse) GetIndex() uint64 {
@@ -9158,7 +9254,7 @@ type BuildRequest struct {
 
 func (x *BuildRequest) Reset() {
 	*x = BuildRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9170,7 +9266,7 @@ func (x *BuildRequest) String() string {
 func (*BuildRequest) ProtoMessage() {}
 
 func (x *BuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9183,7 +9279,7 @@ func (x *BuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildRequest.ProtoReflect.Descriptor instead.
 func (*BuildRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{123}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{125}
 }
 
 type BuildResponse struct {
@@ -9195,7 +9291,7 @@ type BuildResponse struct {
 
 func (x *BuildResponse) Reset() {
 	*x = BuildResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9207,7 +9303,7 @@ func (x *BuildResponse) String() string {
 func (*BuildResponse) ProtoMessage() {}
 
 func (x *BuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9220,7 +9316,7 @@ func (x *BuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildResponse.ProtoReflect.Descriptor instead.
 func (*BuildResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{124}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *BuildResponse) GetReads() []string {
@@ -9240,7 +9336,7 @@ type StandingRequest struct {
 
 func (x *StandingRequest) Reset() {
 	*x = StandingRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9252,7 +9348,7 @@ func (x *StandingRequest) String() string {
 func (*StandingRequest) ProtoMessage() {}
 
 func (x *StandingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9265,7 +9361,7 @@ func (x *StandingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingRequest.ProtoReflect.Descriptor instead.
 func (*StandingRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{125}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *StandingRequest) GetTerm() uint64 {
@@ -9295,7 +9391,7 @@ type StandingResponse struct {
 
 func (x *StandingResponse) Reset() {
 	*x = StandingResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9307,7 +9403,7 @@ func (x *StandingResponse) String() string {
 func (*StandingResponse) ProtoMessage() {}
 
 func (x *StandingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9320,7 +9416,7 @@ func (x *StandingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingResponse.ProtoReflect.Descriptor instead.
 func (*StandingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{126}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *StandingResponse) GetLeftBehind() bool {
@@ -9354,7 +9450,7 @@ type KnownCertificates struct {
 
 func (x *KnownCertificates) Reset() {
 	*x = KnownCertificates{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9366,7 +9462,7 @@ func (x *KnownCertificates) String() string {
 func (*KnownCertificates) ProtoMessage() {}
 
 func (x *KnownCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9379,7 +9475,7 @@ func (x *KnownCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownCertificates.ProtoReflect.Descriptor instead.
 func (*KnownCertificates) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{127}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *KnownCertificates) GetNodes() map[string]string {
@@ -9404,7 +9500,7 @@ type ShareCertificatesRequest struct {
 
 func (x *ShareCertificatesRequest) Reset() {
 	*x = ShareCertificatesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9416,7 +9512,7 @@ func (x *ShareCertificatesRequest) String() string {
 func (*ShareCertificatesRequest) ProtoMessage() {}
 
 func (x *ShareCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9429,7 +9525,7 @@ func (x *ShareCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ShareCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{128}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{130}
 }
 
 type ShareCertificatesResponse struct {
@@ -9440,7 +9536,7 @@ type ShareCertificatesResponse struct {
 
 func (x *ShareCertificatesResponse) Reset() {
 	*x = ShareCertificatesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9452,7 +9548,7 @@ func (x *ShareCertificatesResponse) String() string {
 func (*ShareCertificatesResponse) ProtoMessage() {}
 
 func (x *ShareCertificatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9465,7 +9561,7 @@ func (x *ShareCertificatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareCertificatesResponse.ProtoReflect.Descriptor instead.
 func (*ShareCertificatesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{129}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{131}
 }
 
 type VouchRequest struct {
@@ -9479,7 +9575,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9491,7 +9587,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9504,7 +9600,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{130}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *VouchRequest) GetName() string {
@@ -9537,7 +9633,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9549,7 +9645,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9562,7 +9658,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{131}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *VouchResponse) GetMember() bool {
@@ -9583,7 +9679,7 @@ type ExpelRequest struct {
 
 func (x *ExpelRequest) Reset() {
 	*x = ExpelRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9595,7 +9691,7 @@ func (x *ExpelRequest) String() string {
 func (*ExpelRequest) ProtoMessage() {}
 
 func (x *ExpelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9608,7 +9704,7 @@ func (x *ExpelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpelRequest.ProtoReflect.Descriptor instead.
 func (*ExpelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{132}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ExpelRequest) GetName() string {
@@ -9641,7 +9737,7 @@ type ExpelResponse struct {
 
 func (x *ExpelResponse) Reset() {
 	*x = ExpelResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9653,7 +9749,7 @@ func (x *ExpelResponse) String() string {
 func (*ExpelResponse) ProtoMessage() {}
 
 func (x *ExpelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9666,7 +9762,7 @@ func (x *ExpelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpelResponse.ProtoReflect.Descriptor instead.
 func (*ExpelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{133}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ExpelResponse) GetVoteOnly() bool {
@@ -9690,7 +9786,7 @@ type DrillFault struct {
 
 func (x *DrillFault) Reset() {
 	*x = DrillFault{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9702,7 +9798,7 @@ func (x *DrillFault) String() string {
 func (*DrillFault) ProtoMessage() {}
 
 func (x *DrillFault) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9715,7 +9811,7 @@ func (x *DrillFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillFault.ProtoReflect.Descriptor instead.
 func (*DrillFault) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{134}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *DrillFault) GetKind() string {
@@ -9770,7 +9866,7 @@ type BeginDrillRequest struct {
 
 func (x *BeginDrillRequest) Reset() {
 	*x = BeginDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9782,7 +9878,7 @@ func (x *BeginDrillRequest) String() string {
 func (*BeginDrillRequest) ProtoMessage() {}
 
 func (x *BeginDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9795,7 +9891,7 @@ func (x *BeginDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginDrillRequest.ProtoReflect.Descriptor instead.
 func (*BeginDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{135}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *BeginDrillRequest) GetDrill() string {
@@ -9872,7 +9968,7 @@ type BeginDrillResponse struct {
 
 func (x *BeginDrillResponse) Reset() {
 	*x = BeginDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9884,7 +9980,7 @@ func (x *BeginDrillResponse) String() string {
 func (*BeginDrillResponse) ProtoMessage() {}
 
 func (x *BeginDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9897,7 +9993,7 @@ func (x *BeginDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginDrillResponse.ProtoReflect.Descriptor instead.
 func (*BeginDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{136}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *BeginDrillResponse) GetId() string {
@@ -9936,7 +10032,7 @@ type Guard struct {
 
 func (x *Guard) Reset() {
 	*x = Guard{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9948,7 +10044,7 @@ func (x *Guard) String() string {
 func (*Guard) ProtoMessage() {}
 
 func (x *Guard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9961,7 +10057,7 @@ func (x *Guard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guard.ProtoReflect.Descriptor instead.
 func (*Guard) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{137}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *Guard) GetCode() string {
@@ -10016,7 +10112,7 @@ type RenewDrillRequest struct {
 
 func (x *RenewDrillRequest) Reset() {
 	*x = RenewDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10028,7 +10124,7 @@ func (x *RenewDrillRequest) String() string {
 func (*RenewDrillRequest) ProtoMessage() {}
 
 func (x *RenewDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10041,7 +10137,7 @@ func (x *RenewDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDrillRequest.ProtoReflect.Descriptor instead.
 func (*RenewDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{138}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *RenewDrillRequest) GetId() string {
@@ -10067,7 +10163,7 @@ type RenewDrillResponse struct {
 
 func (x *RenewDrillResponse) Reset() {
 	*x = RenewDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10079,7 +10175,7 @@ func (x *RenewDrillResponse) String() string {
 func (*RenewDrillResponse) ProtoMessage() {}
 
 func (x *RenewDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10092,7 +10188,7 @@ func (x *RenewDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDrillResponse.ProtoReflect.Descriptor instead.
 func (*RenewDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{139}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *RenewDrillResponse) GetExpires() *timestamppb.Timestamp {
@@ -10111,7 +10207,7 @@ type EndDrillRequest struct {
 
 func (x *EndDrillRequest) Reset() {
 	*x = EndDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10123,7 +10219,7 @@ func (x *EndDrillRequest) String() string {
 func (*EndDrillRequest) ProtoMessage() {}
 
 func (x *EndDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10136,7 +10232,7 @@ func (x *EndDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndDrillRequest.ProtoReflect.Descriptor instead.
 func (*EndDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{140}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *EndDrillRequest) GetId() string {
@@ -10159,7 +10255,7 @@ type EndDrillResponse struct {
 
 func (x *EndDrillResponse) Reset() {
 	*x = EndDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10171,7 +10267,7 @@ func (x *EndDrillResponse) String() string {
 func (*EndDrillResponse) ProtoMessage() {}
 
 func (x *EndDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10184,7 +10280,7 @@ func (x *EndDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndDrillResponse.ProtoReflect.Descriptor instead.
 func (*EndDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{141}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *EndDrillResponse) GetDrill() string {
@@ -10233,7 +10329,7 @@ type InjectFaultRequest struct {
 
 func (x *InjectFaultRequest) Reset() {
 	*x = InjectFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10245,7 +10341,7 @@ func (x *InjectFaultRequest) String() string {
 func (*InjectFaultRequest) ProtoMessage() {}
 
 func (x *InjectFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10258,7 +10354,7 @@ func (x *InjectFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InjectFaultRequest.ProtoReflect.Descriptor instead.
 func (*InjectFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{142}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *InjectFaultRequest) GetDrill() string {
@@ -10293,7 +10389,7 @@ type RenewFaultRequest struct {
 
 func (x *RenewFaultRequest) Reset() {
 	*x = RenewFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10305,7 +10401,7 @@ func (x *RenewFaultRequest) String() string {
 func (*RenewFaultRequest) ProtoMessage() {}
 
 func (x *RenewFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10318,7 +10414,7 @@ func (x *RenewFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewFaultRequest.ProtoReflect.Descriptor instead.
 func (*RenewFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{143}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *RenewFaultRequest) GetDrill() string {
@@ -10352,7 +10448,7 @@ type RevertFaultRequest struct {
 
 func (x *RevertFaultRequest) Reset() {
 	*x = RevertFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10364,7 +10460,7 @@ func (x *RevertFaultRequest) String() string {
 func (*RevertFaultRequest) ProtoMessage() {}
 
 func (x *RevertFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10377,7 +10473,7 @@ func (x *RevertFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertFaultRequest.ProtoReflect.Descriptor instead.
 func (*RevertFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{144}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *RevertFaultRequest) GetDrill() string {
@@ -10403,7 +10499,7 @@ type ListFaultsRequest struct {
 
 func (x *ListFaultsRequest) Reset() {
 	*x = ListFaultsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10415,7 +10511,7 @@ func (x *ListFaultsRequest) String() string {
 func (*ListFaultsRequest) ProtoMessage() {}
 
 func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10428,7 +10524,7 @@ func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{145}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ListFaultsRequest) GetNode() string {
@@ -10452,7 +10548,7 @@ type ListFaultsResponse struct {
 
 func (x *ListFaultsResponse) Reset() {
 	*x = ListFaultsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10464,7 +10560,7 @@ func (x *ListFaultsResponse) String() string {
 func (*ListFaultsResponse) ProtoMessage() {}
 
 func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10477,7 +10573,7 @@ func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{146}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ListFaultsResponse) GetFaults() []*FaultStatus {
@@ -10545,7 +10641,7 @@ type FaultStatus struct {
 
 func (x *FaultStatus) Reset() {
 	*x = FaultStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10557,7 +10653,7 @@ func (x *FaultStatus) String() string {
 func (*FaultStatus) ProtoMessage() {}
 
 func (x *FaultStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10570,7 +10666,7 @@ func (x *FaultStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FaultStatus.ProtoReflect.Descriptor instead.
 func (*FaultStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{147}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *FaultStatus) GetNode() string {
@@ -10685,7 +10781,7 @@ type NodeFaultRequest struct {
 
 func (x *NodeFaultRequest) Reset() {
 	*x = NodeFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10697,7 +10793,7 @@ func (x *NodeFaultRequest) String() string {
 func (*NodeFaultRequest) ProtoMessage() {}
 
 func (x *NodeFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10710,7 +10806,7 @@ func (x *NodeFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFaultRequest.ProtoReflect.Descriptor instead.
 func (*NodeFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{148}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *NodeFaultRequest) GetInject() *InjectFaultRequest {
@@ -10761,7 +10857,7 @@ type DenyRequest struct {
 
 func (x *DenyRequest) Reset() {
 	*x = DenyRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10773,7 +10869,7 @@ func (x *DenyRequest) String() string {
 func (*DenyRequest) ProtoMessage() {}
 
 func (x *DenyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10786,7 +10882,7 @@ func (x *DenyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyRequest.ProtoReflect.Descriptor instead.
 func (*DenyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{149}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *DenyRequest) GetClients() []string {
@@ -10833,7 +10929,7 @@ type DenyResponse struct {
 
 func (x *DenyResponse) Reset() {
 	*x = DenyResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10845,7 +10941,7 @@ func (x *DenyResponse) String() string {
 func (*DenyResponse) ProtoMessage() {}
 
 func (x *DenyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10858,7 +10954,7 @@ func (x *DenyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyResponse.ProtoReflect.Descriptor instead.
 func (*DenyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{150}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *DenyResponse) GetDenials() []*Denial {
@@ -10877,7 +10973,7 @@ type AllowRequest struct {
 
 func (x *AllowRequest) Reset() {
 	*x = AllowRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10889,7 +10985,7 @@ func (x *AllowRequest) String() string {
 func (*AllowRequest) ProtoMessage() {}
 
 func (x *AllowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10902,7 +10998,7 @@ func (x *AllowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowRequest.ProtoReflect.Descriptor instead.
 func (*AllowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{151}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *AllowRequest) GetClients() []string {
@@ -10921,7 +11017,7 @@ type AllowResponse struct {
 
 func (x *AllowResponse) Reset() {
 	*x = AllowResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10933,7 +11029,7 @@ func (x *AllowResponse) String() string {
 func (*AllowResponse) ProtoMessage() {}
 
 func (x *AllowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10946,7 +11042,7 @@ func (x *AllowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowResponse.ProtoReflect.Descriptor instead.
 func (*AllowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{152}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *AllowResponse) GetEnded() []*Denial {
@@ -10964,7 +11060,7 @@ type ListDeniedRequest struct {
 
 func (x *ListDeniedRequest) Reset() {
 	*x = ListDeniedRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10976,7 +11072,7 @@ func (x *ListDeniedRequest) String() string {
 func (*ListDeniedRequest) ProtoMessage() {}
 
 func (x *ListDeniedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10989,7 +11085,7 @@ func (x *ListDeniedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeniedRequest.ProtoReflect.Descriptor instead.
 func (*ListDeniedRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{153}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{155}
 }
 
 type ListDeniedResponse struct {
@@ -11001,7 +11097,7 @@ type ListDeniedResponse struct {
 
 func (x *ListDeniedResponse) Reset() {
 	*x = ListDeniedResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11013,7 +11109,7 @@ func (x *ListDeniedResponse) String() string {
 func (*ListDeniedResponse) ProtoMessage() {}
 
 func (x *ListDeniedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11026,7 +11122,7 @@ func (x *ListDeniedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeniedResponse.ProtoReflect.Descriptor instead.
 func (*ListDeniedResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{154}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ListDeniedResponse) GetDenials() []*Denial {
@@ -11051,7 +11147,7 @@ type Denial struct {
 
 func (x *Denial) Reset() {
 	*x = Denial{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11063,7 +11159,7 @@ func (x *Denial) String() string {
 func (*Denial) ProtoMessage() {}
 
 func (x *Denial) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11076,7 +11172,7 @@ func (x *Denial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denial.ProtoReflect.Descriptor instead.
 func (*Denial) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{155}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *Denial) GetClients() string {
@@ -11133,7 +11229,7 @@ type TopClientsRequest struct {
 
 func (x *TopClientsRequest) Reset() {
 	*x = TopClientsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11145,7 +11241,7 @@ func (x *TopClientsRequest) String() string {
 func (*TopClientsRequest) ProtoMessage() {}
 
 func (x *TopClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11158,7 +11254,7 @@ func (x *TopClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopClientsRequest.ProtoReflect.Descriptor instead.
 func (*TopClientsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{156}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *TopClientsRequest) GetNode() string {
@@ -11199,7 +11295,7 @@ type TopClientsResponse struct {
 
 func (x *TopClientsResponse) Reset() {
 	*x = TopClientsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11211,7 +11307,7 @@ func (x *TopClientsResponse) String() string {
 func (*TopClientsResponse) ProtoMessage() {}
 
 func (x *TopClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11224,7 +11320,7 @@ func (x *TopClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopClientsResponse.ProtoReflect.Descriptor instead.
 func (*TopClientsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{157}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *TopClientsResponse) GetClients() []*ClientLoad {
@@ -11250,7 +11346,7 @@ type NodeClientsResponse struct {
 
 func (x *NodeClientsResponse) Reset() {
 	*x = NodeClientsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11262,7 +11358,7 @@ func (x *NodeClientsResponse) String() string {
 func (*NodeClientsResponse) ProtoMessage() {}
 
 func (x *NodeClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11275,7 +11371,7 @@ func (x *NodeClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeClientsResponse.ProtoReflect.Descriptor instead.
 func (*NodeClientsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{158}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *NodeClientsResponse) GetClients() []*ClientLoad {
@@ -11300,7 +11396,7 @@ type ClientLoad struct {
 
 func (x *ClientLoad) Reset() {
 	*x = ClientLoad{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11312,7 +11408,7 @@ func (x *ClientLoad) String() string {
 func (*ClientLoad) ProtoMessage() {}
 
 func (x *ClientLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11325,7 +11421,7 @@ func (x *ClientLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientLoad.ProtoReflect.Descriptor instead.
 func (*ClientLoad) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{159}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ClientLoad) GetClient() string {
@@ -11391,7 +11487,7 @@ type ActivityRequest struct {
 
 func (x *ActivityRequest) Reset() {
 	*x = ActivityRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11403,7 +11499,7 @@ func (x *ActivityRequest) String() string {
 func (*ActivityRequest) ProtoMessage() {}
 
 func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11416,7 +11512,7 @@ func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityRequest.ProtoReflect.Descriptor instead.
 func (*ActivityRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{160}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ActivityRequest) GetNode() string {
@@ -11493,7 +11589,7 @@ type ActivityResponse struct {
 
 func (x *ActivityResponse) Reset() {
 	*x = ActivityResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11505,7 +11601,7 @@ func (x *ActivityResponse) String() string {
 func (*ActivityResponse) ProtoMessage() {}
 
 func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11518,7 +11614,7 @@ func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityResponse.ProtoReflect.Descriptor instead.
 func (*ActivityResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{161}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ActivityResponse) GetActivities() []*Activity {
@@ -11557,7 +11653,7 @@ type Activity struct {
 
 func (x *Activity) Reset() {
 	*x = Activity{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11569,7 +11665,7 @@ func (x *Activity) String() string {
 func (*Activity) ProtoMessage() {}
 
 func (x *Activity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11582,7 +11678,7 @@ func (x *Activity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Activity.ProtoReflect.Descriptor instead.
 func (*Activity) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{162}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *Activity) GetName() string {
@@ -11627,7 +11723,7 @@ type NodeFigures struct {
 
 func (x *NodeFigures) Reset() {
 	*x = NodeFigures{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11639,7 +11735,7 @@ func (x *NodeFigures) String() string {
 func (*NodeFigures) ProtoMessage() {}
 
 func (x *NodeFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11652,7 +11748,7 @@ func (x *NodeFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFigures.ProtoReflect.Descriptor instead.
 func (*NodeFigures) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{163}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *NodeFigures) GetNode() string {
@@ -11701,7 +11797,7 @@ type ActivityMoment struct {
 
 func (x *ActivityMoment) Reset() {
 	*x = ActivityMoment{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11713,7 +11809,7 @@ func (x *ActivityMoment) String() string {
 func (*ActivityMoment) ProtoMessage() {}
 
 func (x *ActivityMoment) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11726,7 +11822,7 @@ func (x *ActivityMoment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityMoment.ProtoReflect.Descriptor instead.
 func (*ActivityMoment) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{164}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ActivityMoment) GetTime() *timestamppb.Timestamp {
@@ -11776,7 +11872,7 @@ type ActivityFigures struct {
 
 func (x *ActivityFigures) Reset() {
 	*x = ActivityFigures{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11788,7 +11884,7 @@ func (x *ActivityFigures) String() string {
 func (*ActivityFigures) ProtoMessage() {}
 
 func (x *ActivityFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11801,7 +11897,7 @@ func (x *ActivityFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityFigures.ProtoReflect.Descriptor instead.
 func (*ActivityFigures) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{165}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ActivityFigures) GetRequests() float64 {
@@ -11893,7 +11989,7 @@ type NodeActivityResponse struct {
 
 func (x *NodeActivityResponse) Reset() {
 	*x = NodeActivityResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11905,7 +12001,7 @@ func (x *NodeActivityResponse) String() string {
 func (*NodeActivityResponse) ProtoMessage() {}
 
 func (x *NodeActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11918,7 +12014,7 @@ func (x *NodeActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivityResponse.ProtoReflect.Descriptor instead.
 func (*NodeActivityResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{166}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *NodeActivityResponse) GetLasted() *durationpb.Duration {
@@ -11959,7 +12055,7 @@ type ActivitySpan struct {
 
 func (x *ActivitySpan) Reset() {
 	*x = ActivitySpan{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11971,7 +12067,7 @@ func (x *ActivitySpan) String() string {
 func (*ActivitySpan) ProtoMessage() {}
 
 func (x *ActivitySpan) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11984,7 +12080,7 @@ func (x *ActivitySpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivitySpan.ProtoReflect.Descriptor instead.
 func (*ActivitySpan) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{167}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *ActivitySpan) GetTime() *timestamppb.Timestamp {
@@ -12016,7 +12112,7 @@ type NodeActivity struct {
 
 func (x *NodeActivity) Reset() {
 	*x = NodeActivity{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12028,7 +12124,7 @@ func (x *NodeActivity) String() string {
 func (*NodeActivity) ProtoMessage() {}
 
 func (x *NodeActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12041,7 +12137,7 @@ func (x *NodeActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivity.ProtoReflect.Descriptor instead.
 func (*NodeActivity) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{168}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *NodeActivity) GetName() string {
@@ -12109,7 +12205,7 @@ type ActivityCounts struct {
 
 func (x *ActivityCounts) Reset() {
 	*x = ActivityCounts{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12121,7 +12217,7 @@ func (x *ActivityCounts) String() string {
 func (*ActivityCounts) ProtoMessage() {}
 
 func (x *ActivityCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12134,7 +12230,7 @@ func (x *ActivityCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityCounts.ProtoReflect.Descriptor instead.
 func (*ActivityCounts) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{169}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ActivityCounts) GetRequests() uint64 {
@@ -12203,7 +12299,7 @@ type ListCachesRequest struct {
 
 func (x *ListCachesRequest) Reset() {
 	*x = ListCachesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12215,7 +12311,7 @@ func (x *ListCachesRequest) String() string {
 func (*ListCachesRequest) ProtoMessage() {}
 
 func (x *ListCachesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12228,7 +12324,7 @@ func (x *ListCachesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCachesRequest.ProtoReflect.Descriptor instead.
 func (*ListCachesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{170}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ListCachesRequest) GetNode() string {
@@ -12255,7 +12351,7 @@ type ListCachesResponse struct {
 
 func (x *ListCachesResponse) Reset() {
 	*x = ListCachesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12267,7 +12363,7 @@ func (x *ListCachesResponse) String() string {
 func (*ListCachesResponse) ProtoMessage() {}
 
 func (x *ListCachesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12280,7 +12376,7 @@ func (x *ListCachesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCachesResponse.ProtoReflect.Descriptor instead.
 func (*ListCachesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{171}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *ListCachesResponse) GetNodes() []*NodeCachesResponse {
@@ -12307,7 +12403,7 @@ type NodeCachesResponse struct {
 
 func (x *NodeCachesResponse) Reset() {
 	*x = NodeCachesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12319,7 +12415,7 @@ func (x *NodeCachesResponse) String() string {
 func (*NodeCachesResponse) ProtoMessage() {}
 
 func (x *NodeCachesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12332,7 +12428,7 @@ func (x *NodeCachesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCachesResponse.ProtoReflect.Descriptor instead.
 func (*NodeCachesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{172}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *NodeCachesResponse) GetNode() string {
@@ -12366,7 +12462,7 @@ type CacheStatus struct {
 
 func (x *CacheStatus) Reset() {
 	*x = CacheStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12378,7 +12474,7 @@ func (x *CacheStatus) String() string {
 func (*CacheStatus) ProtoMessage() {}
 
 func (x *CacheStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12391,7 +12487,7 @@ func (x *CacheStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheStatus.ProtoReflect.Descriptor instead.
 func (*CacheStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{173}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *CacheStatus) GetListener() string {
@@ -12448,7 +12544,7 @@ type WAFReportRequest struct {
 
 func (x *WAFReportRequest) Reset() {
 	*x = WAFReportRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12460,7 +12556,7 @@ func (x *WAFReportRequest) String() string {
 func (*WAFReportRequest) ProtoMessage() {}
 
 func (x *WAFReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12473,7 +12569,7 @@ func (x *WAFReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFReportRequest.ProtoReflect.Descriptor instead.
 func (*WAFReportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{174}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *WAFReportRequest) GetNode() string {
@@ -12507,7 +12603,7 @@ type WAFReportResponse struct {
 
 func (x *WAFReportResponse) Reset() {
 	*x = WAFReportResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12519,7 +12615,7 @@ func (x *WAFReportResponse) String() string {
 func (*WAFReportResponse) ProtoMessage() {}
 
 func (x *WAFReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12532,7 +12628,7 @@ func (x *WAFReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFReportResponse.ProtoReflect.Descriptor instead.
 func (*WAFReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{175}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *WAFReportResponse) GetNodes() []*NodeWAFReportResponse {
@@ -12560,7 +12656,7 @@ type NodeWAFReportResponse struct {
 
 func (x *NodeWAFReportResponse) Reset() {
 	*x = NodeWAFReportResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12572,7 +12668,7 @@ func (x *NodeWAFReportResponse) String() string {
 func (*NodeWAFReportResponse) ProtoMessage() {}
 
 func (x *NodeWAFReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12585,7 +12681,7 @@ func (x *NodeWAFReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeWAFReportResponse.ProtoReflect.Descriptor instead.
 func (*NodeWAFReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{176}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *NodeWAFReportResponse) GetNode() string {
@@ -12626,7 +12722,7 @@ type WAFFinding struct {
 
 func (x *WAFFinding) Reset() {
 	*x = WAFFinding{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12638,7 +12734,7 @@ func (x *WAFFinding) String() string {
 func (*WAFFinding) ProtoMessage() {}
 
 func (x *WAFFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12651,7 +12747,7 @@ func (x *WAFFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFFinding.ProtoReflect.Descriptor instead.
 func (*WAFFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{177}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *WAFFinding) GetListener() string {
@@ -12761,7 +12857,7 @@ type PurgeCacheRequest struct {
 
 func (x *PurgeCacheRequest) Reset() {
 	*x = PurgeCacheRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12773,7 +12869,7 @@ func (x *PurgeCacheRequest) String() string {
 func (*PurgeCacheRequest) ProtoMessage() {}
 
 func (x *PurgeCacheRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12786,7 +12882,7 @@ func (x *PurgeCacheRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeCacheRequest.ProtoReflect.Descriptor instead.
 func (*PurgeCacheRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{178}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *PurgeCacheRequest) GetListener() string {
@@ -12848,7 +12944,7 @@ type PurgeCacheResponse struct {
 
 func (x *PurgeCacheResponse) Reset() {
 	*x = PurgeCacheResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12860,7 +12956,7 @@ func (x *PurgeCacheResponse) String() string {
 func (*PurgeCacheResponse) ProtoMessage() {}
 
 func (x *PurgeCacheResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12873,7 +12969,7 @@ func (x *PurgeCacheResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeCacheResponse.ProtoReflect.Descriptor instead.
 func (*PurgeCacheResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{179}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *PurgeCacheResponse) GetNodes() []*NodePurgeResponse {
@@ -12901,7 +12997,7 @@ type NodePurgeResponse struct {
 
 func (x *NodePurgeResponse) Reset() {
 	*x = NodePurgeResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12913,7 +13009,7 @@ func (x *NodePurgeResponse) String() string {
 func (*NodePurgeResponse) ProtoMessage() {}
 
 func (x *NodePurgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12926,7 +13022,7 @@ func (x *NodePurgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePurgeResponse.ProtoReflect.Descriptor instead.
 func (*NodePurgeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{180}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *NodePurgeResponse) GetNode() string {
@@ -12968,7 +13064,7 @@ type ExplainPathRequest struct {
 
 func (x *ExplainPathRequest) Reset() {
 	*x = ExplainPathRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12980,7 +13076,7 @@ func (x *ExplainPathRequest) String() string {
 func (*ExplainPathRequest) ProtoMessage() {}
 
 func (x *ExplainPathRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12993,7 +13089,7 @@ func (x *ExplainPathRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPathRequest.ProtoReflect.Descriptor instead.
 func (*ExplainPathRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{181}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *ExplainPathRequest) GetUrl() string {
@@ -13055,7 +13151,7 @@ type ExplainPathResponse struct {
 
 func (x *ExplainPathResponse) Reset() {
 	*x = ExplainPathResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13067,7 +13163,7 @@ func (x *ExplainPathResponse) String() string {
 func (*ExplainPathResponse) ProtoMessage() {}
 
 func (x *ExplainPathResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13080,7 +13176,7 @@ func (x *ExplainPathResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPathResponse.ProtoReflect.Descriptor instead.
 func (*ExplainPathResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{182}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *ExplainPathResponse) GetNodes() []*PathExplanation {
@@ -13133,7 +13229,7 @@ type PathExplanation struct {
 
 func (x *PathExplanation) Reset() {
 	*x = PathExplanation{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13145,7 +13241,7 @@ func (x *PathExplanation) String() string {
 func (*PathExplanation) ProtoMessage() {}
 
 func (x *PathExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13158,7 +13254,7 @@ func (x *PathExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathExplanation.ProtoReflect.Descriptor instead.
 func (*PathExplanation) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{183}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *PathExplanation) GetNode() string {
@@ -13348,7 +13444,7 @@ type RouteLook struct {
 
 func (x *RouteLook) Reset() {
 	*x = RouteLook{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13360,7 +13456,7 @@ func (x *RouteLook) String() string {
 func (*RouteLook) ProtoMessage() {}
 
 func (x *RouteLook) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13373,7 +13469,7 @@ func (x *RouteLook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteLook.ProtoReflect.Descriptor instead.
 func (*RouteLook) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{184}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *RouteLook) GetRoute() string {
@@ -13410,7 +13506,7 @@ type StepLook struct {
 
 func (x *StepLook) Reset() {
 	*x = StepLook{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13422,7 +13518,7 @@ func (x *StepLook) String() string {
 func (*StepLook) ProtoMessage() {}
 
 func (x *StepLook) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13435,7 +13531,7 @@ func (x *StepLook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepLook.ProtoReflect.Descriptor instead.
 func (*StepLook) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{185}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *StepLook) GetStep() string {
@@ -13476,7 +13572,7 @@ type PathPool struct {
 
 func (x *PathPool) Reset() {
 	*x = PathPool{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13488,7 +13584,7 @@ func (x *PathPool) String() string {
 func (*PathPool) ProtoMessage() {}
 
 func (x *PathPool) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13501,7 +13597,7 @@ func (x *PathPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathPool.ProtoReflect.Descriptor instead.
 func (*PathPool) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{186}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *PathPool) GetPool() string {
@@ -13530,7 +13626,7 @@ type PathServer struct {
 
 func (x *PathServer) Reset() {
 	*x = PathServer{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13542,7 +13638,7 @@ func (x *PathServer) String() string {
 func (*PathServer) ProtoMessage() {}
 
 func (x *PathServer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13555,7 +13651,7 @@ func (x *PathServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathServer.ProtoReflect.Descriptor instead.
 func (*PathServer) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{187}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *PathServer) GetName() string {
@@ -13600,7 +13696,7 @@ type CompareRequestsRequest struct {
 
 func (x *CompareRequestsRequest) Reset() {
 	*x = CompareRequestsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13612,7 +13708,7 @@ func (x *CompareRequestsRequest) String() string {
 func (*CompareRequestsRequest) ProtoMessage() {}
 
 func (x *CompareRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13625,7 +13721,7 @@ func (x *CompareRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequestsRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{188}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *CompareRequestsRequest) GetFile() string {
@@ -13674,7 +13770,7 @@ type CompareRequestsResponse struct {
 
 func (x *CompareRequestsResponse) Reset() {
 	*x = CompareRequestsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13686,7 +13782,7 @@ func (x *CompareRequestsResponse) String() string {
 func (*CompareRequestsResponse) ProtoMessage() {}
 
 func (x *CompareRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13699,7 +13795,7 @@ func (x *CompareRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequestsResponse.ProtoReflect.Descriptor instead.
 func (*CompareRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{189}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *CompareRequestsResponse) GetMoves() []*RequestMove {
@@ -13741,7 +13837,7 @@ type RequestMove struct {
 
 func (x *RequestMove) Reset() {
 	*x = RequestMove{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13753,7 +13849,7 @@ func (x *RequestMove) String() string {
 func (*RequestMove) ProtoMessage() {}
 
 func (x *RequestMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13766,7 +13862,7 @@ func (x *RequestMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestMove.ProtoReflect.Descriptor instead.
 func (*RequestMove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{190}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *RequestMove) GetMethod() string {
@@ -13839,7 +13935,7 @@ type RequestDestination struct {
 
 func (x *RequestDestination) Reset() {
 	*x = RequestDestination{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13851,7 +13947,7 @@ func (x *RequestDestination) String() string {
 func (*RequestDestination) ProtoMessage() {}
 
 func (x *RequestDestination) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13864,7 +13960,7 @@ func (x *RequestDestination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestDestination.ProtoReflect.Descriptor instead.
 func (*RequestDestination) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{191}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *RequestDestination) GetListener() string {
@@ -13920,7 +14016,7 @@ type NodeRequestsRequest struct {
 
 func (x *NodeRequestsRequest) Reset() {
 	*x = NodeRequestsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13932,7 +14028,7 @@ func (x *NodeRequestsRequest) String() string {
 func (*NodeRequestsRequest) ProtoMessage() {}
 
 func (x *NodeRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13945,7 +14041,7 @@ func (x *NodeRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestsRequest.ProtoReflect.Descriptor instead.
 func (*NodeRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{192}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *NodeRequestsRequest) GetNode() string {
@@ -13979,7 +14075,7 @@ type NodeRequestsResponse struct {
 
 func (x *NodeRequestsResponse) Reset() {
 	*x = NodeRequestsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13991,7 +14087,7 @@ func (x *NodeRequestsResponse) String() string {
 func (*NodeRequestsResponse) ProtoMessage() {}
 
 func (x *NodeRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14004,7 +14100,7 @@ func (x *NodeRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestsResponse.ProtoReflect.Descriptor instead.
 func (*NodeRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{193}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *NodeRequestsResponse) GetMoves() []*RequestMove {
@@ -14661,7 +14757,12 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x15RevokeOperatorRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\"\x18\n" +
-	"\x16RevokeOperatorResponse\"h\n" +
+	"\x16RevokeOperatorResponse\"9\n" +
+	"\vSealRequest\x12\x14\n" +
+	"\x05value\x18\x01 \x01(\tR\x05value\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\"&\n" +
+	"\fSealResponse\x12\x16\n" +
+	"\x06sealed\x18\x01 \x01(\tR\x06sealed\"h\n" +
 	"\rRotateRequest\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\tR\x06secret\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12/\n" +
@@ -15183,7 +15284,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\"`\n" +
 	"\x14NodeRequestsResponse\x12,\n" +
 	"\x05moves\x18\x01 \x03(\v2\x16.pharos.v1.RequestMoveR\x05moves\x12\x1a\n" +
-	"\brequests\x18\x02 \x01(\x04R\brequests2\xea\x1b\n" +
+	"\brequests\x18\x02 \x01(\x04R\brequests2\xa3\x1c\n" +
 	"\aControl\x12:\n" +
 	"\x05Apply\x12\x17.pharos.v1.ApplyRequest\x1a\x18.pharos.v1.ApplyResponse\x126\n" +
 	"\x03Set\x12\x15.pharos.v1.SetRequest\x1a\x18.pharos.v1.ApplyResponse\x124\n" +
@@ -15207,7 +15308,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\fRemoveMember\x12\x1e.pharos.v1.RemoveMemberRequest\x1a\x1f.pharos.v1.RemoveMemberResponse\x12R\n" +
 	"\rListOperators\x12\x1f.pharos.v1.ListOperatorsRequest\x1a .pharos.v1.ListOperatorsResponse\x12U\n" +
 	"\x0eRevokeOperator\x12 .pharos.v1.RevokeOperatorRequest\x1a!.pharos.v1.RevokeOperatorResponse\x12=\n" +
-	"\x06Rotate\x12\x18.pharos.v1.RotateRequest\x1a\x19.pharos.v1.RotateResponse\x12U\n" +
+	"\x06Rotate\x12\x18.pharos.v1.RotateRequest\x1a\x19.pharos.v1.RotateResponse\x127\n" +
+	"\x04Seal\x12\x16.pharos.v1.SealRequest\x1a\x17.pharos.v1.SealResponse\x12U\n" +
 	"\x0eCreateAPIToken\x12 .pharos.v1.CreateAPITokenRequest\x1a!.pharos.v1.CreateAPITokenResponse\x12R\n" +
 	"\rListAPITokens\x12\x1f.pharos.v1.ListAPITokensRequest\x1a .pharos.v1.ListAPITokensResponse\x12U\n" +
 	"\x0eRevokeAPIToken\x12 .pharos.v1.RevokeAPITokenRequest\x1a!.pharos.v1.RevokeAPITokenResponse\x12:\n" +
@@ -15282,7 +15384,7 @@ func file_cluster_api_pharosv1_pharos_proto_rawDescGZIP() []byte {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescData
 }
 
-var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 198)
+var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 200)
 var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
 	(*Fault)(nil),                     // 0: pharos.v1.Fault
 	(*Faults)(nil),                    // 1: pharos.v1.Faults
@@ -15377,206 +15479,208 @@ var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
 	(*OperatorCertificate)(nil),       // 90: pharos.v1.OperatorCertificate
 	(*RevokeOperatorRequest)(nil),     // 91: pharos.v1.RevokeOperatorRequest
 	(*RevokeOperatorResponse)(nil),    // 92: pharos.v1.RevokeOperatorResponse
-	(*RotateRequest)(nil),             // 93: pharos.v1.RotateRequest
-	(*RotateResponse)(nil),            // 94: pharos.v1.RotateResponse
-	(*RotationMember)(nil),            // 95: pharos.v1.RotationMember
-	(*CreateAPITokenRequest)(nil),     // 96: pharos.v1.CreateAPITokenRequest
-	(*CreateAPITokenResponse)(nil),    // 97: pharos.v1.CreateAPITokenResponse
-	(*ListAPITokensRequest)(nil),      // 98: pharos.v1.ListAPITokensRequest
-	(*ListAPITokensResponse)(nil),     // 99: pharos.v1.ListAPITokensResponse
-	(*APIToken)(nil),                  // 100: pharos.v1.APIToken
-	(*RevokeAPITokenRequest)(nil),     // 101: pharos.v1.RevokeAPITokenRequest
-	(*RevokeAPITokenResponse)(nil),    // 102: pharos.v1.RevokeAPITokenResponse
-	(*DrainRequest)(nil),              // 103: pharos.v1.DrainRequest
-	(*DrainResponse)(nil),             // 104: pharos.v1.DrainResponse
-	(*ExplainRemovalRequest)(nil),     // 105: pharos.v1.ExplainRemovalRequest
-	(*ExplainRemovalResponse)(nil),    // 106: pharos.v1.ExplainRemovalResponse
-	(*UndrainRequest)(nil),            // 107: pharos.v1.UndrainRequest
-	(*UndrainResponse)(nil),           // 108: pharos.v1.UndrainResponse
-	(*RegisterRequest)(nil),           // 109: pharos.v1.RegisterRequest
-	(*RegisterResponse)(nil),          // 110: pharos.v1.RegisterResponse
-	(*ListServersRequest)(nil),        // 111: pharos.v1.ListServersRequest
-	(*ListServersResponse)(nil),       // 112: pharos.v1.ListServersResponse
-	(*Server)(nil),                    // 113: pharos.v1.Server
-	(*ServerOnNode)(nil),              // 114: pharos.v1.ServerOnNode
-	(*Unasked)(nil),                   // 115: pharos.v1.Unasked
-	(*OperateServersRequest)(nil),     // 116: pharos.v1.OperateServersRequest
-	(*OperateServersResponse)(nil),    // 117: pharos.v1.OperateServersResponse
-	(*UnhealthyServer)(nil),           // 118: pharos.v1.UnhealthyServer
-	(*WaitAppliedRequest)(nil),        // 119: pharos.v1.WaitAppliedRequest
-	(*WaitAppliedResponse)(nil),       // 120: pharos.v1.WaitAppliedResponse
-	(*SubmitRequest)(nil),             // 121: pharos.v1.SubmitRequest
-	(*SubmitResponse)(nil),            // 122: pharos.v1.SubmitResponse
-	(*BuildRequest)(nil),              // 123: pharos.v1.BuildRequest
-	(*BuildResponse)(nil),             // 124: pharos.v1.BuildResponse
-	(*StandingRequest)(nil),           // 125: pharos.v1.StandingRequest
-	(*StandingResponse)(nil),          // 126: pharos.v1.StandingResponse
-	(*KnownCertificates)(nil),         // 127: pharos.v1.KnownCertificates
-	(*ShareCertificatesRequest)(nil),  // 128: pharos.v1.ShareCertificatesRequest
-	(*ShareCertificatesResponse)(nil), // 129: pharos.v1.ShareCertificatesResponse
-	(*VouchRequest)(nil),              // 130: pharos.v1.VouchRequest
-	(*VouchResponse)(nil),             // 131: pharos.v1.VouchResponse
-	(*ExpelRequest)(nil),              // 132: pharos.v1.ExpelRequest
-	(*ExpelResponse)(nil),             // 133: pharos.v1.ExpelResponse
-	(*DrillFault)(nil),                // 134: pharos.v1.DrillFault
-	(*BeginDrillRequest)(nil),         // 135: pharos.v1.BeginDrillRequest
-	(*BeginDrillResponse)(nil),        // 136: pharos.v1.BeginDrillResponse
-	(*Guard)(nil),                     // 137: pharos.v1.Guard
-	(*RenewDrillRequest)(nil),         // 138: pharos.v1.RenewDrillRequest
-	(*RenewDrillResponse)(nil),        // 139: pharos.v1.RenewDrillResponse
-	(*EndDrillRequest)(nil),           // 140: pharos.v1.EndDrillRequest
-	(*EndDrillResponse)(nil),          // 141: pharos.v1.EndDrillResponse
-	(*InjectFaultRequest)(nil),        // 142: pharos.v1.InjectFaultRequest
-	(*RenewFaultRequest)(nil),         // 143: pharos.v1.RenewFaultRequest
-	(*RevertFaultRequest)(nil),        // 144: pharos.v1.RevertFaultRequest
-	(*ListFaultsRequest)(nil),         // 145: pharos.v1.ListFaultsRequest
-	(*ListFaultsResponse)(nil),        // 146: pharos.v1.ListFaultsResponse
-	(*FaultStatus)(nil),               // 147: pharos.v1.FaultStatus
-	(*NodeFaultRequest)(nil),          // 148: pharos.v1.NodeFaultRequest
-	(*DenyRequest)(nil),               // 149: pharos.v1.DenyRequest
-	(*DenyResponse)(nil),              // 150: pharos.v1.DenyResponse
-	(*AllowRequest)(nil),              // 151: pharos.v1.AllowRequest
-	(*AllowResponse)(nil),             // 152: pharos.v1.AllowResponse
-	(*ListDeniedRequest)(nil),         // 153: pharos.v1.ListDeniedRequest
-	(*ListDeniedResponse)(nil),        // 154: pharos.v1.ListDeniedResponse
-	(*Denial)(nil),                    // 155: pharos.v1.Denial
-	(*TopClientsRequest)(nil),         // 156: pharos.v1.TopClientsRequest
-	(*TopClientsResponse)(nil),        // 157: pharos.v1.TopClientsResponse
-	(*NodeClientsResponse)(nil),       // 158: pharos.v1.NodeClientsResponse
-	(*ClientLoad)(nil),                // 159: pharos.v1.ClientLoad
-	(*ActivityRequest)(nil),           // 160: pharos.v1.ActivityRequest
-	(*ActivityResponse)(nil),          // 161: pharos.v1.ActivityResponse
-	(*Activity)(nil),                  // 162: pharos.v1.Activity
-	(*NodeFigures)(nil),               // 163: pharos.v1.NodeFigures
-	(*ActivityMoment)(nil),            // 164: pharos.v1.ActivityMoment
-	(*ActivityFigures)(nil),           // 165: pharos.v1.ActivityFigures
-	(*NodeActivityResponse)(nil),      // 166: pharos.v1.NodeActivityResponse
-	(*ActivitySpan)(nil),              // 167: pharos.v1.ActivitySpan
-	(*NodeActivity)(nil),              // 168: pharos.v1.NodeActivity
-	(*ActivityCounts)(nil),            // 169: pharos.v1.ActivityCounts
-	(*ListCachesRequest)(nil),         // 170: pharos.v1.ListCachesRequest
-	(*ListCachesResponse)(nil),        // 171: pharos.v1.ListCachesResponse
-	(*NodeCachesResponse)(nil),        // 172: pharos.v1.NodeCachesResponse
-	(*CacheStatus)(nil),               // 173: pharos.v1.CacheStatus
-	(*WAFReportRequest)(nil),          // 174: pharos.v1.WAFReportRequest
-	(*WAFReportResponse)(nil),         // 175: pharos.v1.WAFReportResponse
-	(*NodeWAFReportResponse)(nil),     // 176: pharos.v1.NodeWAFReportResponse
-	(*WAFFinding)(nil),                // 177: pharos.v1.WAFFinding
-	(*PurgeCacheRequest)(nil),         // 178: pharos.v1.PurgeCacheRequest
-	(*PurgeCacheResponse)(nil),        // 179: pharos.v1.PurgeCacheResponse
-	(*NodePurgeResponse)(nil),         // 180: pharos.v1.NodePurgeResponse
-	(*ExplainPathRequest)(nil),        // 181: pharos.v1.ExplainPathRequest
-	(*ExplainPathResponse)(nil),       // 182: pharos.v1.ExplainPathResponse
-	(*PathExplanation)(nil),           // 183: pharos.v1.PathExplanation
-	(*RouteLook)(nil),                 // 184: pharos.v1.RouteLook
-	(*StepLook)(nil),                  // 185: pharos.v1.StepLook
-	(*PathPool)(nil),                  // 186: pharos.v1.PathPool
-	(*PathServer)(nil),                // 187: pharos.v1.PathServer
-	(*CompareRequestsRequest)(nil),    // 188: pharos.v1.CompareRequestsRequest
-	(*CompareRequestsResponse)(nil),   // 189: pharos.v1.CompareRequestsResponse
-	(*RequestMove)(nil),               // 190: pharos.v1.RequestMove
-	(*RequestDestination)(nil),        // 191: pharos.v1.RequestDestination
-	(*NodeRequestsRequest)(nil),       // 192: pharos.v1.NodeRequestsRequest
-	(*NodeRequestsResponse)(nil),      // 193: pharos.v1.NodeRequestsResponse
-	nil,                               // 194: pharos.v1.NodeAuditRequest.AfterEntry
-	nil,                               // 195: pharos.v1.NodeAuditResponse.LastEntry
-	nil,                               // 196: pharos.v1.NodeAuditResponse.LinesEntry
-	nil,                               // 197: pharos.v1.KnownCertificates.NodesEntry
-	(*durationpb.Duration)(nil),       // 198: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 199: google.protobuf.Timestamp
+	(*SealRequest)(nil),               // 93: pharos.v1.SealRequest
+	(*SealResponse)(nil),              // 94: pharos.v1.SealResponse
+	(*RotateRequest)(nil),             // 95: pharos.v1.RotateRequest
+	(*RotateResponse)(nil),            // 96: pharos.v1.RotateResponse
+	(*RotationMember)(nil),            // 97: pharos.v1.RotationMember
+	(*CreateAPITokenRequest)(nil),     // 98: pharos.v1.CreateAPITokenRequest
+	(*CreateAPITokenResponse)(nil),    // 99: pharos.v1.CreateAPITokenResponse
+	(*ListAPITokensRequest)(nil),      // 100: pharos.v1.ListAPITokensRequest
+	(*ListAPITokensResponse)(nil),     // 101: pharos.v1.ListAPITokensResponse
+	(*APIToken)(nil),                  // 102: pharos.v1.APIToken
+	(*RevokeAPITokenRequest)(nil),     // 103: pharos.v1.RevokeAPITokenRequest
+	(*RevokeAPITokenResponse)(nil),    // 104: pharos.v1.RevokeAPITokenResponse
+	(*DrainRequest)(nil),              // 105: pharos.v1.DrainRequest
+	(*DrainResponse)(nil),             // 106: pharos.v1.DrainResponse
+	(*ExplainRemovalRequest)(nil),     // 107: pharos.v1.ExplainRemovalRequest
+	(*ExplainRemovalResponse)(nil),    // 108: pharos.v1.ExplainRemovalResponse
+	(*UndrainRequest)(nil),            // 109: pharos.v1.UndrainRequest
+	(*UndrainResponse)(nil),           // 110: pharos.v1.UndrainResponse
+	(*RegisterRequest)(nil),           // 111: pharos.v1.RegisterRequest
+	(*RegisterResponse)(nil),          // 112: pharos.v1.RegisterResponse
+	(*ListServersRequest)(nil),        // 113: pharos.v1.ListServersRequest
+	(*ListServersResponse)(nil),       // 114: pharos.v1.ListServersResponse
+	(*Server)(nil),                    // 115: pharos.v1.Server
+	(*ServerOnNode)(nil),              // 116: pharos.v1.ServerOnNode
+	(*Unasked)(nil),                   // 117: pharos.v1.Unasked
+	(*OperateServersRequest)(nil),     // 118: pharos.v1.OperateServersRequest
+	(*OperateServersResponse)(nil),    // 119: pharos.v1.OperateServersResponse
+	(*UnhealthyServer)(nil),           // 120: pharos.v1.UnhealthyServer
+	(*WaitAppliedRequest)(nil),        // 121: pharos.v1.WaitAppliedRequest
+	(*WaitAppliedResponse)(nil),       // 122: pharos.v1.WaitAppliedResponse
+	(*SubmitRequest)(nil),             // 123: pharos.v1.SubmitRequest
+	(*SubmitResponse)(nil),            // 124: pharos.v1.SubmitResponse
+	(*BuildRequest)(nil),              // 125: pharos.v1.BuildRequest
+	(*BuildResponse)(nil),             // 126: pharos.v1.BuildResponse
+	(*StandingRequest)(nil),           // 127: pharos.v1.StandingRequest
+	(*StandingResponse)(nil),          // 128: pharos.v1.StandingResponse
+	(*KnownCertificates)(nil),         // 129: pharos.v1.KnownCertificates
+	(*ShareCertificatesRequest)(nil),  // 130: pharos.v1.ShareCertificatesRequest
+	(*ShareCertificatesResponse)(nil), // 131: pharos.v1.ShareCertificatesResponse
+	(*VouchRequest)(nil),              // 132: pharos.v1.VouchRequest
+	(*VouchResponse)(nil),             // 133: pharos.v1.VouchResponse
+	(*ExpelRequest)(nil),              // 134: pharos.v1.ExpelRequest
+	(*ExpelResponse)(nil),             // 135: pharos.v1.ExpelResponse
+	(*DrillFault)(nil),                // 136: pharos.v1.DrillFault
+	(*BeginDrillRequest)(nil),         // 137: pharos.v1.BeginDrillRequest
+	(*BeginDrillResponse)(nil),        // 138: pharos.v1.BeginDrillResponse
+	(*Guard)(nil),                     // 139: pharos.v1.Guard
+	(*RenewDrillRequest)(nil),         // 140: pharos.v1.RenewDrillRequest
+	(*RenewDrillResponse)(nil),        // 141: pharos.v1.RenewDrillResponse
+	(*EndDrillRequest)(nil),           // 142: pharos.v1.EndDrillRequest
+	(*EndDrillResponse)(nil),          // 143: pharos.v1.EndDrillResponse
+	(*InjectFaultRequest)(nil),        // 144: pharos.v1.InjectFaultRequest
+	(*RenewFaultRequest)(nil),         // 145: pharos.v1.RenewFaultRequest
+	(*RevertFaultRequest)(nil),        // 146: pharos.v1.RevertFaultRequest
+	(*ListFaultsRequest)(nil),         // 147: pharos.v1.ListFaultsRequest
+	(*ListFaultsResponse)(nil),        // 148: pharos.v1.ListFaultsResponse
+	(*FaultStatus)(nil),               // 149: pharos.v1.FaultStatus
+	(*NodeFaultRequest)(nil),          // 150: pharos.v1.NodeFaultRequest
+	(*DenyRequest)(nil),               // 151: pharos.v1.DenyRequest
+	(*DenyResponse)(nil),              // 152: pharos.v1.DenyResponse
+	(*AllowRequest)(nil),              // 153: pharos.v1.AllowRequest
+	(*AllowResponse)(nil),             // 154: pharos.v1.AllowResponse
+	(*ListDeniedRequest)(nil),         // 155: pharos.v1.ListDeniedRequest
+	(*ListDeniedResponse)(nil),        // 156: pharos.v1.ListDeniedResponse
+	(*Denial)(nil),                    // 157: pharos.v1.Denial
+	(*TopClientsRequest)(nil),         // 158: pharos.v1.TopClientsRequest
+	(*TopClientsResponse)(nil),        // 159: pharos.v1.TopClientsResponse
+	(*NodeClientsResponse)(nil),       // 160: pharos.v1.NodeClientsResponse
+	(*ClientLoad)(nil),                // 161: pharos.v1.ClientLoad
+	(*ActivityRequest)(nil),           // 162: pharos.v1.ActivityRequest
+	(*ActivityResponse)(nil),          // 163: pharos.v1.ActivityResponse
+	(*Activity)(nil),                  // 164: pharos.v1.Activity
+	(*NodeFigures)(nil),               // 165: pharos.v1.NodeFigures
+	(*ActivityMoment)(nil),            // 166: pharos.v1.ActivityMoment
+	(*ActivityFigures)(nil),           // 167: pharos.v1.ActivityFigures
+	(*NodeActivityResponse)(nil),      // 168: pharos.v1.NodeActivityResponse
+	(*ActivitySpan)(nil),              // 169: pharos.v1.ActivitySpan
+	(*NodeActivity)(nil),              // 170: pharos.v1.NodeActivity
+	(*ActivityCounts)(nil),            // 171: pharos.v1.ActivityCounts
+	(*ListCachesRequest)(nil),         // 172: pharos.v1.ListCachesRequest
+	(*ListCachesResponse)(nil),        // 173: pharos.v1.ListCachesResponse
+	(*NodeCachesResponse)(nil),        // 174: pharos.v1.NodeCachesResponse
+	(*CacheStatus)(nil),               // 175: pharos.v1.CacheStatus
+	(*WAFReportRequest)(nil),          // 176: pharos.v1.WAFReportRequest
+	(*WAFReportResponse)(nil),         // 177: pharos.v1.WAFReportResponse
+	(*NodeWAFReportResponse)(nil),     // 178: pharos.v1.NodeWAFReportResponse
+	(*WAFFinding)(nil),                // 179: pharos.v1.WAFFinding
+	(*PurgeCacheRequest)(nil),         // 180: pharos.v1.PurgeCacheRequest
+	(*PurgeCacheResponse)(nil),        // 181: pharos.v1.PurgeCacheResponse
+	(*NodePurgeResponse)(nil),         // 182: pharos.v1.NodePurgeResponse
+	(*ExplainPathRequest)(nil),        // 183: pharos.v1.ExplainPathRequest
+	(*ExplainPathResponse)(nil),       // 184: pharos.v1.ExplainPathResponse
+	(*PathExplanation)(nil),           // 185: pharos.v1.PathExplanation
+	(*RouteLook)(nil),                 // 186: pharos.v1.RouteLook
+	(*StepLook)(nil),                  // 187: pharos.v1.StepLook
+	(*PathPool)(nil),                  // 188: pharos.v1.PathPool
+	(*PathServer)(nil),                // 189: pharos.v1.PathServer
+	(*CompareRequestsRequest)(nil),    // 190: pharos.v1.CompareRequestsRequest
+	(*CompareRequestsResponse)(nil),   // 191: pharos.v1.CompareRequestsResponse
+	(*RequestMove)(nil),               // 192: pharos.v1.RequestMove
+	(*RequestDestination)(nil),        // 193: pharos.v1.RequestDestination
+	(*NodeRequestsRequest)(nil),       // 194: pharos.v1.NodeRequestsRequest
+	(*NodeRequestsResponse)(nil),      // 195: pharos.v1.NodeRequestsResponse
+	nil,                               // 196: pharos.v1.NodeAuditRequest.AfterEntry
+	nil,                               // 197: pharos.v1.NodeAuditResponse.LastEntry
+	nil,                               // 198: pharos.v1.NodeAuditResponse.LinesEntry
+	nil,                               // 199: pharos.v1.KnownCertificates.NodesEntry
+	(*durationpb.Duration)(nil),       // 200: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 201: google.protobuf.Timestamp
 }
 var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	0,   // 0: pharos.v1.Faults.faults:type_name -> pharos.v1.Fault
-	198, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
-	198, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
-	198, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
+	200, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
+	200, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
+	200, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
 	12,  // 4: pharos.v1.BeginTrialResponse.trial:type_name -> pharos.v1.Trial
 	21,  // 5: pharos.v1.BeginTrialResponse.changes:type_name -> pharos.v1.Change
 	23,  // 6: pharos.v1.BeginTrialResponse.nodes:type_name -> pharos.v1.NodeApplied
 	12,  // 7: pharos.v1.EndTrialResponse.trial:type_name -> pharos.v1.Trial
 	12,  // 8: pharos.v1.GetTrialResponse.trial:type_name -> pharos.v1.Trial
 	21,  // 9: pharos.v1.GetTrialResponse.changes:type_name -> pharos.v1.Change
-	115, // 10: pharos.v1.GetTrialResponse.unasked:type_name -> pharos.v1.Unasked
-	199, // 11: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
-	199, // 12: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
-	198, // 13: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
+	117, // 10: pharos.v1.GetTrialResponse.unasked:type_name -> pharos.v1.Unasked
+	201, // 11: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
+	201, // 12: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
+	200, // 13: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
 	13,  // 14: pharos.v1.Trial.figures:type_name -> pharos.v1.TrialFigure
 	14,  // 15: pharos.v1.TrialFigure.canary:type_name -> pharos.v1.TrialMeasure
 	14,  // 16: pharos.v1.TrialFigure.others:type_name -> pharos.v1.TrialMeasure
-	198, // 17: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
-	198, // 18: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
+	200, // 17: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
+	200, // 18: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
 	17,  // 19: pharos.v1.NodeTrialResponse.counts:type_name -> pharos.v1.TrialCounts
 	19,  // 20: pharos.v1.NodeTrialResponse.pools:type_name -> pharos.v1.PoolServers
 	20,  // 21: pharos.v1.NodeTrialResponse.troubles:type_name -> pharos.v1.TrialTrouble
 	18,  // 22: pharos.v1.TrialCounts.latency:type_name -> pharos.v1.TrialBucket
-	198, // 23: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
-	198, // 24: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
-	198, // 25: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
+	200, // 23: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
+	200, // 24: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
+	200, // 25: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
 	21,  // 26: pharos.v1.ApplyResponse.changes:type_name -> pharos.v1.Change
 	23,  // 27: pharos.v1.ApplyResponse.nodes:type_name -> pharos.v1.NodeApplied
-	198, // 28: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
-	198, // 29: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
+	200, // 28: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
+	200, // 29: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
 	30,  // 30: pharos.v1.HistoryResponse.records:type_name -> pharos.v1.HistoryRecord
 	12,  // 31: pharos.v1.HistoryResponse.trial:type_name -> pharos.v1.Trial
 	33,  // 32: pharos.v1.HistoryResponse.drains:type_name -> pharos.v1.AuditRecord
-	199, // 33: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
+	201, // 33: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
 	21,  // 34: pharos.v1.HistoryRecord.changes:type_name -> pharos.v1.Change
-	199, // 35: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
-	198, // 36: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
+	201, // 35: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
+	200, // 36: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
 	33,  // 37: pharos.v1.AuditLogResponse.records:type_name -> pharos.v1.AuditRecord
-	115, // 38: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
-	199, // 39: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
-	199, // 40: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
-	199, // 41: pharos.v1.AuditRecord.until:type_name -> google.protobuf.Timestamp
-	194, // 42: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
-	198, // 43: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
-	195, // 44: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
-	196, // 45: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
-	199, // 46: pharos.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	199, // 47: pharos.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
-	198, // 48: pharos.v1.LogsRequest.wait:type_name -> google.protobuf.Duration
+	117, // 38: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
+	201, // 39: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
+	201, // 40: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
+	201, // 41: pharos.v1.AuditRecord.until:type_name -> google.protobuf.Timestamp
+	196, // 42: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
+	200, // 43: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
+	197, // 44: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
+	198, // 45: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
+	201, // 46: pharos.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	201, // 47: pharos.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
+	200, // 48: pharos.v1.LogsRequest.wait:type_name -> google.protobuf.Duration
 	39,  // 49: pharos.v1.LogsResponse.entries:type_name -> pharos.v1.LogEntry
 	38,  // 50: pharos.v1.LogsResponse.gaps:type_name -> pharos.v1.LogGap
-	115, // 51: pharos.v1.LogsResponse.unasked:type_name -> pharos.v1.Unasked
-	199, // 52: pharos.v1.LogGap.until:type_name -> google.protobuf.Timestamp
-	199, // 53: pharos.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
-	198, // 54: pharos.v1.LogEntry.total:type_name -> google.protobuf.Duration
+	117, // 51: pharos.v1.LogsResponse.unasked:type_name -> pharos.v1.Unasked
+	201, // 52: pharos.v1.LogGap.until:type_name -> google.protobuf.Timestamp
+	201, // 53: pharos.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
+	200, // 54: pharos.v1.LogEntry.total:type_name -> google.protobuf.Duration
 	39,  // 55: pharos.v1.NodeLogsResponse.entries:type_name -> pharos.v1.LogEntry
 	38,  // 56: pharos.v1.NodeLogsResponse.gaps:type_name -> pharos.v1.LogGap
 	53,  // 57: pharos.v1.StatusResponse.node:type_name -> pharos.v1.NodeStatusResponse
 	81,  // 58: pharos.v1.StatusResponse.members:type_name -> pharos.v1.Member
 	12,  // 59: pharos.v1.StatusResponse.trial:type_name -> pharos.v1.Trial
 	45,  // 60: pharos.v1.StatusResponse.registry:type_name -> pharos.v1.RegistryStatus
-	199, // 61: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
+	201, // 61: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
 	46,  // 62: pharos.v1.RegistryStatus.pools:type_name -> pharos.v1.RegistryPool
-	199, // 63: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
+	201, // 63: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
 	47,  // 64: pharos.v1.RegistryPool.waiting:type_name -> pharos.v1.PoolChange
-	199, // 65: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
-	199, // 66: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
-	199, // 67: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
+	201, // 65: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
+	201, // 66: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
+	201, // 67: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
 	62,  // 68: pharos.v1.NodeStatusResponse.vips:type_name -> pharos.v1.VIPStatus
 	65,  // 69: pharos.v1.NodeStatusResponse.sessions:type_name -> pharos.v1.SessionStatus
 	74,  // 70: pharos.v1.NodeStatusResponse.listeners:type_name -> pharos.v1.ListenerStatus
 	75,  // 71: pharos.v1.NodeStatusResponse.pools:type_name -> pharos.v1.PoolStatus
 	59,  // 72: pharos.v1.NodeStatusResponse.steering:type_name -> pharos.v1.SteeringStatus
-	199, // 73: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
-	199, // 74: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
+	201, // 73: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
+	201, // 74: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
 	54,  // 75: pharos.v1.NodeStatusResponse.certificates:type_name -> pharos.v1.CertificateStatus
-	199, // 76: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
-	199, // 77: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
+	201, // 76: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
+	201, // 77: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
 	54,  // 78: pharos.v1.ListCertificatesResponse.certificates:type_name -> pharos.v1.CertificateStatus
 	60,  // 79: pharos.v1.SteeringStatus.nodes:type_name -> pharos.v1.SteeringNode
-	199, // 80: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
+	201, // 80: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
 	61,  // 81: pharos.v1.VIPStatus.reasons:type_name -> pharos.v1.Reason
-	199, // 82: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
+	201, // 82: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
 	63,  // 83: pharos.v1.VIPStatus.arp:type_name -> pharos.v1.ARPStatus
-	199, // 84: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
+	201, // 84: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
 	64,  // 85: pharos.v1.ARPStatus.addresses:type_name -> pharos.v1.ARPAddress
-	199, // 86: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
+	201, // 86: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
 	66,  // 87: pharos.v1.SessionStatus.bfd:type_name -> pharos.v1.BFDStatus
-	199, // 88: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
-	198, // 89: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
-	198, // 90: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
+	201, // 88: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
+	200, // 89: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
+	200, // 90: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
 	61,  // 91: pharos.v1.Announcement.reasons:type_name -> pharos.v1.Reason
 	70,  // 92: pharos.v1.RoutingResponse.nodes:type_name -> pharos.v1.NodeRoutingResponse
 	65,  // 93: pharos.v1.NodeRoutingResponse.sessions:type_name -> pharos.v1.SessionStatus
@@ -15586,125 +15690,125 @@ var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	73,  // 97: pharos.v1.BriefRouting.addresses:type_name -> pharos.v1.AddressRoutes
 	61,  // 98: pharos.v1.Reasons.reasons:type_name -> pharos.v1.Reason
 	76,  // 99: pharos.v1.PoolStatus.servers:type_name -> pharos.v1.ServerStatus
-	199, // 100: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
-	199, // 101: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
-	199, // 102: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
+	201, // 100: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
+	201, // 101: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
+	201, // 102: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
 	77,  // 103: pharos.v1.ServerStatus.addresses:type_name -> pharos.v1.ServerAddress
-	198, // 104: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
+	200, // 104: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
 	80,  // 105: pharos.v1.ExplainResponse.nodes:type_name -> pharos.v1.NodeExplanation
 	62,  // 106: pharos.v1.NodeExplanation.vip:type_name -> pharos.v1.VIPStatus
 	65,  // 107: pharos.v1.NodeExplanation.sessions:type_name -> pharos.v1.SessionStatus
 	59,  // 108: pharos.v1.NodeExplanation.steering:type_name -> pharos.v1.SteeringStatus
 	74,  // 109: pharos.v1.NodeExplanation.listeners:type_name -> pharos.v1.ListenerStatus
-	198, // 110: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
+	200, // 110: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
 	81,  // 111: pharos.v1.MembersResponse.members:type_name -> pharos.v1.Member
-	198, // 112: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	199, // 113: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
+	200, // 112: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	201, // 113: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
 	90,  // 114: pharos.v1.ListOperatorsResponse.certificates:type_name -> pharos.v1.OperatorCertificate
-	115, // 115: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
-	199, // 116: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
-	199, // 117: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
-	198, // 118: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
-	95,  // 119: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
-	199, // 120: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
-	198, // 121: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
-	100, // 122: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
-	100, // 123: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
-	199, // 124: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
-	199, // 125: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
-	199, // 126: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
-	199, // 127: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
-	198, // 128: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
-	198, // 129: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
-	198, // 130: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
-	198, // 131: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
-	198, // 132: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
+	117, // 115: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
+	201, // 116: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
+	201, // 117: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
+	200, // 118: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
+	97,  // 119: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
+	201, // 120: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
+	200, // 121: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
+	102, // 122: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
+	102, // 123: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
+	201, // 124: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
+	201, // 125: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
+	201, // 126: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
+	201, // 127: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
+	200, // 128: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
+	200, // 129: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
+	200, // 130: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
+	200, // 131: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
+	200, // 132: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
 	4,   // 133: pharos.v1.ExplainRemovalResponse.outage:type_name -> pharos.v1.Outage
-	115, // 134: pharos.v1.ExplainRemovalResponse.unasked:type_name -> pharos.v1.Unasked
-	113, // 135: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
-	115, // 136: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
-	199, // 137: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
-	114, // 138: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
+	117, // 134: pharos.v1.ExplainRemovalResponse.unasked:type_name -> pharos.v1.Unasked
+	115, // 135: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
+	117, // 136: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
+	201, // 137: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
+	116, // 138: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
 	76,  // 139: pharos.v1.ServerOnNode.status:type_name -> pharos.v1.ServerStatus
-	198, // 140: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
-	113, // 141: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
+	200, // 140: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
+	115, // 141: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
 	23,  // 142: pharos.v1.OperateServersResponse.nodes:type_name -> pharos.v1.NodeApplied
-	115, // 143: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
-	118, // 144: pharos.v1.OperateServersResponse.unhealthy:type_name -> pharos.v1.UnhealthyServer
-	199, // 145: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
-	199, // 146: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
-	197, // 147: pharos.v1.KnownCertificates.nodes:type_name -> pharos.v1.KnownCertificates.NodesEntry
-	134, // 148: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
-	198, // 149: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
-	137, // 150: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
-	199, // 151: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	198, // 152: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
-	199, // 153: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	147, // 154: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
-	115, // 155: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
-	134, // 156: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
-	198, // 157: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
-	198, // 158: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
-	147, // 159: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
-	115, // 160: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
-	199, // 161: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
-	134, // 162: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
-	199, // 163: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
-	199, // 164: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
-	199, // 165: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
-	199, // 166: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
-	199, // 167: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
-	199, // 168: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
-	142, // 169: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
-	143, // 170: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
-	144, // 171: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
-	198, // 172: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
-	155, // 173: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
-	155, // 174: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
-	155, // 175: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
-	199, // 176: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
-	199, // 177: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
-	198, // 178: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
-	159, // 179: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	115, // 180: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
-	159, // 181: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	198, // 182: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
-	162, // 183: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
-	115, // 184: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
-	165, // 185: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
-	163, // 186: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
-	164, // 187: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
-	165, // 188: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
-	199, // 189: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
-	165, // 190: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
-	198, // 191: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
-	198, // 192: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
-	167, // 193: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
-	168, // 194: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
-	199, // 195: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
-	198, // 196: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
-	169, // 197: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
-	169, // 198: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
-	172, // 199: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
-	115, // 200: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
-	173, // 201: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
-	176, // 202: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
-	115, // 203: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
-	177, // 204: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
-	199, // 205: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
-	180, // 206: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
-	115, // 207: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
-	183, // 208: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
-	115, // 209: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
-	184, // 210: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
-	185, // 211: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
-	186, // 212: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
-	187, // 213: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
-	190, // 214: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	115, // 215: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
-	191, // 216: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
-	191, // 217: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
-	190, // 218: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	117, // 143: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
+	120, // 144: pharos.v1.OperateServersResponse.unhealthy:type_name -> pharos.v1.UnhealthyServer
+	201, // 145: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
+	201, // 146: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
+	199, // 147: pharos.v1.KnownCertificates.nodes:type_name -> pharos.v1.KnownCertificates.NodesEntry
+	136, // 148: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
+	200, // 149: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
+	139, // 150: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
+	201, // 151: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	200, // 152: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
+	201, // 153: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	149, // 154: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
+	117, // 155: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
+	136, // 156: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
+	200, // 157: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
+	200, // 158: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
+	149, // 159: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
+	117, // 160: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
+	201, // 161: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
+	136, // 162: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
+	201, // 163: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
+	201, // 164: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
+	201, // 165: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
+	201, // 166: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
+	201, // 167: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
+	201, // 168: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
+	144, // 169: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
+	145, // 170: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
+	146, // 171: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
+	200, // 172: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
+	157, // 173: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
+	157, // 174: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
+	157, // 175: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
+	201, // 176: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
+	201, // 177: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
+	200, // 178: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
+	161, // 179: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	117, // 180: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
+	161, // 181: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	200, // 182: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
+	164, // 183: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
+	117, // 184: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
+	167, // 185: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
+	165, // 186: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
+	166, // 187: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
+	167, // 188: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
+	201, // 189: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
+	167, // 190: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
+	200, // 191: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
+	200, // 192: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
+	169, // 193: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
+	170, // 194: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
+	201, // 195: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
+	200, // 196: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
+	171, // 197: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
+	171, // 198: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
+	174, // 199: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
+	117, // 200: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
+	175, // 201: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
+	178, // 202: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
+	117, // 203: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
+	179, // 204: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
+	201, // 205: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
+	182, // 206: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
+	117, // 207: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
+	185, // 208: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
+	117, // 209: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
+	186, // 210: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
+	187, // 211: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
+	188, // 212: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
+	189, // 213: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
+	192, // 214: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	117, // 215: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
+	193, // 216: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
+	193, // 217: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
+	192, // 218: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
 	5,   // 219: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
 	24,  // 220: pharos.v1.Control.Set:input_type -> pharos.v1.SetRequest
 	25,  // 221: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
@@ -15718,139 +15822,141 @@ var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	42,  // 229: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
 	50,  // 230: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
 	78,  // 231: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
-	181, // 232: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
-	188, // 233: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
+	183, // 232: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
+	190, // 233: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
 	68,  // 234: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
 	82,  // 235: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
 	84,  // 236: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
 	86,  // 237: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
 	88,  // 238: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
 	91,  // 239: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
-	93,  // 240: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
-	96,  // 241: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
-	98,  // 242: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
-	101, // 243: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
-	103, // 244: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
-	107, // 245: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
-	105, // 246: pharos.v1.Control.ExplainRemoval:input_type -> pharos.v1.ExplainRemovalRequest
-	111, // 247: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
-	116, // 248: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
-	156, // 249: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
-	160, // 250: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
-	149, // 251: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
-	151, // 252: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
-	153, // 253: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
-	170, // 254: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
-	178, // 255: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
-	55,  // 256: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
-	57,  // 257: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
-	174, // 258: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
-	44,  // 259: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
-	48,  // 260: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
-	135, // 261: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
-	138, // 262: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
-	140, // 263: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
-	142, // 264: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
-	143, // 265: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
-	144, // 266: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
-	145, // 267: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
-	109, // 268: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
-	119, // 269: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
-	121, // 270: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
-	132, // 271: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
-	52,  // 272: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
-	68,  // 273: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
-	148, // 274: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
-	15,  // 275: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
-	88,  // 276: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
-	156, // 277: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
-	160, // 278: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
-	181, // 279: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
-	192, // 280: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
-	170, // 281: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
-	178, // 282: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
-	174, // 283: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
-	34,  // 284: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
-	36,  // 285: pharos.v1.Peer.NodeLogs:input_type -> pharos.v1.LogsRequest
-	123, // 286: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
-	125, // 287: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
-	127, // 288: pharos.v1.Peer.ExchangeCertificates:input_type -> pharos.v1.KnownCertificates
-	128, // 289: pharos.v1.Peer.ShareCertificates:input_type -> pharos.v1.ShareCertificatesRequest
-	130, // 290: pharos.v1.Peer.Vouch:input_type -> pharos.v1.VouchRequest
-	22,  // 291: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
-	22,  // 292: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
-	41,  // 293: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
-	7,   // 294: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
-	9,   // 295: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
-	11,  // 296: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
-	29,  // 297: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
-	32,  // 298: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
-	37,  // 299: pharos.v1.Control.Logs:output_type -> pharos.v1.LogsResponse
-	27,  // 300: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
-	43,  // 301: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
-	51,  // 302: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
-	79,  // 303: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
-	182, // 304: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
-	189, // 305: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
-	69,  // 306: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
-	83,  // 307: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
-	85,  // 308: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
-	87,  // 309: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
-	89,  // 310: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
-	92,  // 311: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
-	94,  // 312: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
-	97,  // 313: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
-	99,  // 314: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
-	102, // 315: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
-	104, // 316: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
-	108, // 317: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
-	106, // 318: pharos.v1.Control.ExplainRemoval:output_type -> pharos.v1.ExplainRemovalResponse
-	112, // 319: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
-	117, // 320: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
-	157, // 321: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
-	161, // 322: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
-	150, // 323: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
-	152, // 324: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
-	154, // 325: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
-	171, // 326: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
-	179, // 327: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
-	56,  // 328: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
-	58,  // 329: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
-	175, // 330: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
-	45,  // 331: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
-	49,  // 332: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
-	136, // 333: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
-	139, // 334: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
-	141, // 335: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
-	147, // 336: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
-	147, // 337: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
-	147, // 338: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
-	146, // 339: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
-	110, // 340: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
-	120, // 341: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
-	122, // 342: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
-	133, // 343: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
-	53,  // 344: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
-	70,  // 345: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
-	147, // 346: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
-	16,  // 347: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
-	89,  // 348: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
-	158, // 349: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
-	166, // 350: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
-	183, // 351: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
-	193, // 352: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
-	172, // 353: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
-	180, // 354: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
-	176, // 355: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
-	35,  // 356: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
-	40,  // 357: pharos.v1.Peer.NodeLogs:output_type -> pharos.v1.NodeLogsResponse
-	124, // 358: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
-	126, // 359: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
-	127, // 360: pharos.v1.Peer.ExchangeCertificates:output_type -> pharos.v1.KnownCertificates
-	129, // 361: pharos.v1.Peer.ShareCertificates:output_type -> pharos.v1.ShareCertificatesResponse
-	131, // 362: pharos.v1.Peer.Vouch:output_type -> pharos.v1.VouchResponse
-	291, // [291:363] is the sub-list for method output_type
-	219, // [219:291] is the sub-list for method input_type
+	95,  // 240: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
+	93,  // 241: pharos.v1.Control.Seal:input_type -> pharos.v1.SealRequest
+	98,  // 242: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
+	100, // 243: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
+	103, // 244: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
+	105, // 245: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
+	109, // 246: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
+	107, // 247: pharos.v1.Control.ExplainRemoval:input_type -> pharos.v1.ExplainRemovalRequest
+	113, // 248: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
+	118, // 249: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
+	158, // 250: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
+	162, // 251: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
+	151, // 252: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
+	153, // 253: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
+	155, // 254: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
+	172, // 255: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
+	180, // 256: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
+	55,  // 257: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
+	57,  // 258: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
+	176, // 259: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
+	44,  // 260: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
+	48,  // 261: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
+	137, // 262: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
+	140, // 263: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
+	142, // 264: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
+	144, // 265: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
+	145, // 266: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
+	146, // 267: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
+	147, // 268: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
+	111, // 269: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
+	121, // 270: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
+	123, // 271: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
+	134, // 272: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
+	52,  // 273: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
+	68,  // 274: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
+	150, // 275: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
+	15,  // 276: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
+	88,  // 277: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
+	158, // 278: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
+	162, // 279: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
+	183, // 280: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
+	194, // 281: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
+	172, // 282: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
+	180, // 283: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
+	176, // 284: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
+	34,  // 285: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
+	36,  // 286: pharos.v1.Peer.NodeLogs:input_type -> pharos.v1.LogsRequest
+	125, // 287: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
+	127, // 288: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
+	129, // 289: pharos.v1.Peer.ExchangeCertificates:input_type -> pharos.v1.KnownCertificates
+	130, // 290: pharos.v1.Peer.ShareCertificates:input_type -> pharos.v1.ShareCertificatesRequest
+	132, // 291: pharos.v1.Peer.Vouch:input_type -> pharos.v1.VouchRequest
+	22,  // 292: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
+	22,  // 293: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
+	41,  // 294: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
+	7,   // 295: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
+	9,   // 296: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
+	11,  // 297: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
+	29,  // 298: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
+	32,  // 299: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
+	37,  // 300: pharos.v1.Control.Logs:output_type -> pharos.v1.LogsResponse
+	27,  // 301: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
+	43,  // 302: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
+	51,  // 303: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
+	79,  // 304: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
+	184, // 305: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
+	191, // 306: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
+	69,  // 307: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
+	83,  // 308: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
+	85,  // 309: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
+	87,  // 310: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
+	89,  // 311: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
+	92,  // 312: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
+	96,  // 313: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
+	94,  // 314: pharos.v1.Control.Seal:output_type -> pharos.v1.SealResponse
+	99,  // 315: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
+	101, // 316: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
+	104, // 317: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
+	106, // 318: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
+	110, // 319: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
+	108, // 320: pharos.v1.Control.ExplainRemoval:output_type -> pharos.v1.ExplainRemovalResponse
+	114, // 321: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
+	119, // 322: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
+	159, // 323: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
+	163, // 324: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
+	152, // 325: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
+	154, // 326: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
+	156, // 327: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
+	173, // 328: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
+	181, // 329: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
+	56,  // 330: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
+	58,  // 331: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
+	177, // 332: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
+	45,  // 333: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
+	49,  // 334: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
+	138, // 335: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
+	141, // 336: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
+	143, // 337: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
+	149, // 338: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
+	149, // 339: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
+	149, // 340: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
+	148, // 341: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
+	112, // 342: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
+	122, // 343: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
+	124, // 344: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
+	135, // 345: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
+	53,  // 346: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
+	70,  // 347: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
+	149, // 348: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
+	16,  // 349: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
+	89,  // 350: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
+	160, // 351: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
+	168, // 352: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
+	185, // 353: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
+	195, // 354: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
+	174, // 355: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
+	182, // 356: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
+	178, // 357: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
+	35,  // 358: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
+	40,  // 359: pharos.v1.Peer.NodeLogs:output_type -> pharos.v1.NodeLogsResponse
+	126, // 360: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
+	128, // 361: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
+	129, // 362: pharos.v1.Peer.ExchangeCertificates:output_type -> pharos.v1.KnownCertificates
+	131, // 363: pharos.v1.Peer.ShareCertificates:output_type -> pharos.v1.ShareCertificatesResponse
+	133, // 364: pharos.v1.Peer.Vouch:output_type -> pharos.v1.VouchResponse
+	292, // [292:365] is the sub-list for method output_type
+	219, // [219:292] is the sub-list for method input_type
 	219, // [219:219] is the sub-list for extension type_name
 	219, // [219:219] is the sub-list for extension extendee
 	0,   // [0:219] is the sub-list for field type_name
@@ -15868,16 +15974,16 @@ func file_cluster_api_pharosv1_pharos_proto_init() {
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[28].OneofWrappers = []any{}
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[50].OneofWrappers = []any{}
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[67].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[116].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[147].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[188].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[118].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[149].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[190].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_pharosv1_pharos_proto_rawDesc), len(file_cluster_api_pharosv1_pharos_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   198,
+			NumMessages:   200,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -43,6 +43,7 @@ const (
 	Control_ListOperators_FullMethodName    = "/pharos.v1.Control/ListOperators"
 	Control_RevokeOperator_FullMethodName   = "/pharos.v1.Control/RevokeOperator"
 	Control_Rotate_FullMethodName           = "/pharos.v1.Control/Rotate"
+	Control_Seal_FullMethodName             = "/pharos.v1.Control/Seal"
 	Control_CreateAPIToken_FullMethodName   = "/pharos.v1.Control/CreateAPIToken"
 	Control_ListAPITokens_FullMethodName    = "/pharos.v1.Control/ListAPITokens"
 	Control_RevokeAPIToken_FullMethodName   = "/pharos.v1.Control/RevokeAPIToken"
@@ -134,6 +135,8 @@ type ControlClient interface {
 	// then change over one after another, and further calls with the rotation's id report the
 	// progress.
 	Rotate(ctx context.Context, in *RotateRequest, opts ...grpc.CallOption) (*RotateResponse, error)
+	// Seal encrypts a secret for the documents of one owner, so that it can be committed to Git. The result stays usable after rotations.
+	Seal(ctx context.Context, in *SealRequest, opts ...grpc.CallOption) (*SealResponse, error)
 	// CreateAPIToken makes a token by which a program can use this API without a certificate.
 	CreateAPIToken(ctx context.Context, in *CreateAPITokenRequest, opts ...grpc.CallOption) (*CreateAPITokenResponse, error)
 	// ListAPITokens lists the tokens of this API, also those that were revoked or have expired lately.
@@ -438,6 +441,16 @@ func (c *controlClient) Rotate(ctx context.Context, in *RotateRequest, opts ...g
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RotateResponse)
 	err := c.cc.Invoke(ctx, Control_Rotate_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) Seal(ctx context.Context, in *SealRequest, opts ...grpc.CallOption) (*SealResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SealResponse)
+	err := c.cc.Invoke(ctx, Control_Seal_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -776,6 +789,8 @@ type ControlServer interface {
 	// then change over one after another, and further calls with the rotation's id report the
 	// progress.
 	Rotate(context.Context, *RotateRequest) (*RotateResponse, error)
+	// Seal encrypts a secret for the documents of one owner, so that it can be committed to Git. The result stays usable after rotations.
+	Seal(context.Context, *SealRequest) (*SealResponse, error)
 	// CreateAPIToken makes a token by which a program can use this API without a certificate.
 	CreateAPIToken(context.Context, *CreateAPITokenRequest) (*CreateAPITokenResponse, error)
 	// ListAPITokens lists the tokens of this API, also those that were revoked or have expired lately.
@@ -922,6 +937,9 @@ func (UnimplementedControlServer) RevokeOperator(context.Context, *RevokeOperato
 }
 func (UnimplementedControlServer) Rotate(context.Context, *RotateRequest) (*RotateResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Rotate not implemented")
+}
+func (UnimplementedControlServer) Seal(context.Context, *SealRequest) (*SealResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Seal not implemented")
 }
 func (UnimplementedControlServer) CreateAPIToken(context.Context, *CreateAPITokenRequest) (*CreateAPITokenResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CreateAPIToken not implemented")
@@ -1410,6 +1428,24 @@ func _Control_Rotate_Handler(srv interface{}, ctx context.Context, dec func(inte
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ControlServer).Rotate(ctx, req.(*RotateRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_Seal_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SealRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).Seal(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_Seal_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).Seal(ctx, req.(*SealRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1990,6 +2026,10 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Rotate",
 			Handler:    _Control_Rotate_Handler,
+		},
+		{
+			MethodName: "Seal",
+			Handler:    _Control_Seal_Handler,
 		},
 		{
 			MethodName: "CreateAPIToken",

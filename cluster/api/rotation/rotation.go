@@ -1,4 +1,5 @@
-// Package rotation replaces the secrets that all members share: the CA, the cluster key and the gossip key.
+// Package rotation replaces the secrets that all members share: the CA, the cluster key and the gossip key. It also
+// seals values for Git, which outlast rotations.
 package rotation
 
 import (

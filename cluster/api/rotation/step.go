@@ -28,6 +28,11 @@ func (s *Service) RunStep(ctx context.Context, do func(fsm.Rotation) error) erro
 		return nil
 	}
 	runs := *state.Rotation
+	if runs.Secret == fsm.ClusterKey && runs.Step == fsm.StepLearn {
+		if err := s.keepGitKeyForRotation(ctx); err != nil {
+			return fmt.Errorf("keep the key of sealed values: %w", err)
+		}
+	}
 	if runs.Secret == fsm.ClusterKey && runs.Step == fsm.StepForget {
 		if err := s.reseal(ctx); err != nil {
 			return err

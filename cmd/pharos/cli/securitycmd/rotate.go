@@ -173,11 +173,12 @@ func newGossipKeyCommand(o *cli.Options) *cobra.Command {
 func newSecretsCommand(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "secrets",
-		Short: "Rotate the key that encrypts the cluster's secrets",
-		Long: `The cluster stores private keys and passwords encrypted. "rotate" replaces the
-encryption key.`,
+		Short: "Seal a secret for Git, or rotate the key that encrypts secrets",
+		Long: `The cluster stores private keys and passwords encrypted. "seal" encrypts one for a document
+in Git. "rotate" replaces the encryption key.`,
 	}
 	cli.Group(cmd)
+	cmd.AddCommand(newSealCommand(o))
 	cmd.AddCommand(newRotateCommand(&rotation{o: o, secret: "secrets", done: func(w io.Writer) {
 		fmt.Fprintln(w, "All secrets of the cluster are encrypted with the new key, and the old one is deleted.")
 	}}, "Replace the key that encrypts the cluster's secrets, and wait until all are re-encrypted",
@@ -187,8 +188,10 @@ disks. The secrets themselves stay the same: if somebody may have read them, rep
 them too.
 
 Documents exported earlier with "pharos get" contain secrets that only the old key can
-decrypt: export them again. Backups contain their own key and stay readable. Anyone
-who has the old key can still read copies of a node's old Raft log.`))
+decrypt: export them again. Values from "pharos secrets seal" stay usable. Backups contain
+their own key and stay readable, but cannot open values that are sealed from now on: take
+a new one. Anyone who has the old key can still read copies of a node's old Raft log, and
+the values that were sealed before the rotation.`))
 	return cmd
 }
 

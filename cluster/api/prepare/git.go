@@ -1,0 +1,68 @@
+package prepare
+
+import (
+	"context"
+
+	"github.com/pharos-lb/pharos/cluster/api/apierr"
+	"github.com/pharos-lb/pharos/cluster/api/redact"
+	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/config/credential"
+	"github.com/pharos-lb/pharos/cluster/config/diag"
+	"github.com/pharos-lb/pharos/cluster/security"
+)
+
+// gitValues handles the values from "pharos secrets seal" in the document of one owner. They get no further than this
+// package: the state has each secret sealed for its purpose, with the present cluster key.
+type gitValues struct {
+	identity *security.Identity
+	open     credential.Opener // opens all sealed secrets of the document
+}
+
+func (p *Preparer) gitValuesOf(owner string) gitValues {
+	return gitValues{p.Identity, p.Identity.GitOpener(p.Cluster.State(), owner)}
+}
+
+// resealed returns a configuration in which these values are sealed in the usual way.
+func (g gitValues) resealed(c config.Config) (config.Config, error) {
+	return c.MapKeys(func(purpose, secret string) (string, error) {
+		if !security.IsGitValue(secret) {
+			return secret, nil
+		}
+		text, err := g.open(purpose, secret)
+		return g.identity.SealSecret(purpose, text), err
+	})
+}
+
+// refusals returns refusals that get a configuration without these values, which they cannot open.
+func (g gitValues) refusals(all []config.Refusals) (wrapped []config.Refusals) {
+	for _, refusals := range all {
+		wrapped = append(wrapped, func(c config.Config) diag.FieldErrors {
+			c, err := g.resealed(c)
+			if err != nil {
+				return diag.FieldErrors{{Message: err.Error()}}
+			}
+			return refusals(c)
+		})
+	}
+	return wrapped
+}
+
+// replace returns a parsed configuration without these values. The parser may have skipped their checks, if it
+// remembers them from another owner's document. It returns gRPC statuses as errors.
+func (g gitValues) replace(ctx context.Context, file string, c config.Config) (config.Config, error) {
+	if !redact.SeesSecrets(ctx) {
+		// Any secret of a repository could be put into a condition, and a comparison of requests would then test guesses.
+		c = c.MapCredentials(func(one credential.Credential) string {
+			if !security.IsGitValue(one.Text) {
+				return one.Text
+			}
+			standIn, _ := one.Opened(nil)
+			return g.identity.SealSecret(credential.Purpose, standIn)
+		})
+	}
+	c, err := g.resealed(c)
+	if err != nil {
+		return config.Config{}, apierr.Invalid(diag.FieldErrors{{File: file, Message: err.Error()}})
+	}
+	return c, nil
+}
