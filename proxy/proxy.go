@@ -16,6 +16,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/loop/choice"
 	"github.com/pharos-lb/pharos/proxy/loop/cores"
 	"github.com/pharos-lb/pharos/proxy/observe/accesslog"
+	"github.com/pharos-lb/pharos/proxy/observe/census"
 	"github.com/pharos-lb/pharos/proxy/observe/tally"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/pool"
@@ -88,6 +89,9 @@ type Proxy struct {
 	clients      *tally.Clients
 	denied       sources.Denied
 
+	// censusMark has the mark for the next call of Connections, and is empty while one runs.
+	censusMark chan census.Mark
+
 	changes chan struct{}
 	stopped chan struct{} // closed when Run begins to shut down
 
@@ -127,10 +131,12 @@ func New(opts Options) (*Proxy, error) {
 		files:      reload.NewReloader(log, opts.ListDir),
 		limits:     clusterLimits{talk: clusterwide.NewTalk(opts.Node), seed: shed.NewSeed(), zones: zones{}},
 		clients:    tally.NewClients(),
+		censusMark: make(chan census.Mark, 1),
 		changes:    make(chan struct{}, 1),
 		stopped:    make(chan struct{}),
 		turn:       make(chan struct{}, 1),
 	}
+	p.censusMark <- census.Mark(0).Next()
 	store := tls.NewStore(nil)
 	p.certificates = certificateLoader{store: store, files: p.files, copies: opts.Pairs, reloaded: p.reloadCertificates}
 	p.compiler = compiler{log: log, certificates: store, files: p.files, denied: &p.denied, answers: &p.certificates.answers}

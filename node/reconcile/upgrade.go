@@ -7,6 +7,7 @@ import (
 
 	"github.com/pharos-lb/pharos/node/retired"
 	"github.com/pharos-lb/pharos/node/tasks"
+	"github.com/pharos-lb/pharos/proxy/observe/census"
 )
 
 // freezeLevel is how much the reconciler leaves unchanged while another process takes over.
@@ -99,6 +100,11 @@ func (r *Reconciler) Retired() *retired.Others { return &r.retired }
 
 // RetiredWork returns what the node's other processes have in flight. It costs nothing if there are none.
 func (r *Reconciler) RetiredWork() retired.Work { return r.retired.Work(r.isVIP) }
+
+// RetiredConnections lists the connections of the node's other processes: see [retired.Others.Connections].
+func (r *Reconciler) RetiredConnections(q census.Query) (_ census.Result, unlisted int) {
+	return r.retired.Connections(q, r.isVIP)
+}
 
 // SettleRetired makes the other processes take no further request if a revision is newer than theirs, and reports whether it is.
 // They would still use a server that was drained or removed.

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/proxy"
+	"github.com/pharos-lb/pharos/proxy/observe/census"
 )
 
 // question is what a process is asked. It has one connection of its own.
@@ -22,15 +23,21 @@ type question struct {
 	Cut bool `json:"cut,omitempty"`
 	// Settle makes the process close its idle HTTP connections before it answers.
 	Settle bool `json:"settle,omitempty"`
+	// Census asks for a list of connections. A process of a release without it only counts them.
+	Census *census.Query `json:"census,omitempty"`
 }
 
 // askLimit is how long a question and its answer may take.
 const askLimit = 2 * time.Second
 
+// censusLimit is how long a list of connections may take. After that, their number still reaches the operator in time.
+const censusLimit = askLimit * 3 / 4
+
 // Proxy lists the methods of proxy.Proxy that an Answerer uses.
 type Proxy interface {
 	Status() proxy.Status
 	Settle()
+	Connections(context.Context, census.Query) (census.Result, error)
 }
 
 // Answerer answers the questions of the node's other processes.
@@ -92,7 +99,15 @@ func (a *Answerer) answer(conn *net.UnixConn) {
 	if q.Settle {
 		a.proxy.Settle()
 	}
-	_ = json.NewEncoder(conn).Encode(workOf(a.proxy.Status())) // Without an answer, the other process counts the sockets.
+	work := workOf(a.proxy.Status())
+	if q.Census != nil && q.Census.Limit > 0 {
+		ctx, cancel := context.WithTimeout(a.cut, censusLimit)
+		defer cancel()
+		if r, err := a.proxy.Connections(ctx, *q.Census); err == nil {
+			work.Census = &r
+		}
+	}
+	_ = json.NewEncoder(conn).Encode(work) // Without an answer, the other process counts the sockets.
 	if q.Cut {
 		a.cutNow()
 	}

@@ -98,6 +98,12 @@ func (o *Others) await(ctx context.Context, vip func(netip.Addr) bool) bool {
 }
 
 func (o *Others) ask(q question, vip func(netip.Addr) bool) (sum Work) {
+	o.askEach(q, vip, sum.add)
+	return sum
+}
+
+// askEach passes the work of each process to take, one after the other.
+func (o *Others) askEach(q question, vip func(netip.Addr) bool, take func(Work)) {
 	o.mu.Lock()
 	all := slices.Clone(o.all)
 	o.mu.Unlock()
@@ -116,12 +122,11 @@ func (o *Others) ask(q question, vip func(netip.Addr) bool) (sum Work) {
 				o.all = slices.DeleteFunc(o.all, func(known *other) bool { return known == p })
 				_ = p.handle.Release()
 			case answered || work.Connections > 0:
-				sum.add(work)
+				take(work)
 			}
 		})
 	}
 	asked.Wait()
-	return sum
 }
 
 func (p *other) ask(q question) (work Work, err error) {

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/pharos-lb/pharos/proxy"
+	"github.com/pharos-lb/pharos/proxy/observe/census"
 )
 
 // Process identifies a process of the node.
@@ -28,6 +29,7 @@ type Work struct {
 	Servers     map[string]map[string]int `json:"servers,omitempty"`   // in flight, by pool and server
 	// Removed is in flight to servers that the process no longer has, by pool and address. They may have returned since.
 	Removed map[string]map[netip.AddrPort]int `json:"removed,omitempty"`
+	Census  *census.Result                    `json:"census,omitempty"` // only in the answer of one process, if that was asked for
 
 	// These count the sockets of processes that gave no answer, by their addresses.
 	local, remote map[netip.AddrPort]int

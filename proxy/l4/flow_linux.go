@@ -14,6 +14,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/frontend"
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/observe/accesslog"
+	"github.com/pharos-lb/pharos/proxy/observe/census"
 	"github.com/pharos-lb/pharos/proxy/observe/tally"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/pool"
@@ -43,6 +44,7 @@ type flow struct {
 	vetted   time.Duration // when the listener last allowed the client
 	dialed   time.Duration // when the flow got its present server
 	stood    bool          // the pool was told that this server works
+	counted  census.Mark
 	waits    unanswered
 	seen     uint32 // for loop.Pace
 

@@ -9,6 +9,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/loop"
 	"github.com/pharos-lb/pharos/proxy/loop/tlsconn"
+	"github.com/pharos-lb/pharos/proxy/observe/census"
 	"github.com/pharos-lb/pharos/proxy/observe/tally"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/pool"
@@ -58,9 +59,10 @@ type relay struct {
 	pick       pick
 	serverName string // name of the server that accepted the connection
 
-	phase phase
-	asked bool       // The client has sent the latest data, so it may be waiting for an answer.
-	timer loop.Timer // timeout of the present phase
+	phase   phase
+	counted census.Mark
+	asked   bool       // The client has sent the latest data, so it may be waiting for an answer.
+	timer   loop.Timer // timeout of the present phase
 
 	// Times by the loop's clock.
 	start, dialled    time.Duration

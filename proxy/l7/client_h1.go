@@ -9,6 +9,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/reply"
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/loop"
+	"github.com/pharos-lb/pharos/proxy/observe/census"
 	"github.com/pharos-lb/pharos/proxy/wire/http1"
 )
 
@@ -27,11 +28,12 @@ const (
 // over it, one after the other, and writes their responses. It is the
 // downstream of its exchange.
 type session struct {
-	w     *worker
-	l     *listener.Listener
-	conn  loop.Conn
-	index int        // in w.sessions
-	timer loop.Timer // bounds how long the client may take for its next request, or to leave
+	w      *worker
+	l      *listener.Listener
+	conn   loop.Conn
+	index  int32      // in w.sessions
+	opened uint32     // when the session began, in ageUnit
+	timer  loop.Timer // bounds how long the client may take for its next request, or to leave
 
 	in     []byte        // bytes of the client that were not used yet
 	served int           // number of requests that were answered
@@ -50,6 +52,7 @@ type session struct {
 	broken    bool // a tunnel: the client has gone, and the rest of its data is read
 	gone      bool
 	blanks    uint8 // empty lines since the last request
+	counted   census.Mark
 	requestState
 }
 

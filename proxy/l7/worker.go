@@ -166,7 +166,7 @@ func (w *worker) begin(l *listener.Listener, conn loop.Conn, slot accept.Slot) l
 
 // admit makes the session of a client connection of l.
 func (w *worker) admit(l *listener.Listener, conn loop.Conn) *session {
-	s := &session{w: w, l: l, conn: conn, index: len(w.sessions), active: w.loop.Now(), x: &w.vacant}
+	s := &session{w: w, l: l, conn: conn, index: int32(len(w.sessions)), opened: uint32(w.loop.Now() / ageUnit), active: w.loop.Now(), x: &w.vacant}
 	s.timer.Fire = s.expired
 	w.sessions = append(w.sessions, s)
 	if !l.Probe {

@@ -63,11 +63,20 @@ func newScannedServer(k serverKey, idle time.Duration) scannedServer {
 }
 
 func newScanner(p *program) (*scanner, error) {
-	memory, err := unix.Mmap(p.objects.Cells.FD(), 0, int(p.cells)*int(unsafe.Sizeof(mappedCell{})), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	memory, cells, err := p.mapCells()
 	if err != nil {
-		return nil, fmt.Errorf("map the flow table into memory: %w", err)
+		return nil, err
 	}
-	return &scanner{program: p, memory: memory, cells: unsafe.Slice((*mappedCell)(unsafe.Pointer(&memory[0])), p.cells), stamps: make([]uint32, p.cells)}, nil
+	return &scanner{program: p, memory: memory, cells: cells, stamps: make([]uint32, p.cells)}, nil
+}
+
+// mapCells maps the flow table into memory, which the caller must unmap.
+func (p *program) mapCells() (memory []byte, cells []mappedCell, err error) {
+	memory, err = unix.Mmap(p.objects.Cells.FD(), 0, int(p.cells)*int(unsafe.Sizeof(mappedCell{})), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	if err != nil {
+		return nil, nil, fmt.Errorf("map the flow table into memory: %w", err)
+	}
+	return memory, unsafe.Slice((*mappedCell)(unsafe.Pointer(&memory[0])), p.cells), nil
 }
 
 func (s *scanner) close() { _ = unix.Munmap(s.memory) } // fails only for an invalid range
