@@ -6,6 +6,7 @@ import { Feed, heartbeat } from "./feed.js";
 import { freshness, lookEvery, warnings } from "./freshness.js";
 import { history } from "./history.js";
 import { identify, logout } from "./login.js";
+import { connections, logs } from "./logs.js";
 import { model, sources } from "./model.js";
 import { notify } from "./notices.js";
 import { overview } from "./overview.js";
@@ -18,8 +19,8 @@ import { traffic } from "./traffic.js";
 import { clock } from "./words.js";
 
 // A view has a title, the sources of the model that it needs, sources and settings of its own, and show.
-const views = { "": overview, servers, traffic, history, drills: drill, pool, vip, node, router, listener };
-const tabs = ["", "servers", "traffic", "history", "drills"];
+const views = { "": overview, servers, traffic, logs, connections, history, drills: drill, pool, vip, node, router, listener };
+const tabs = ["", "servers", "traffic", "logs", "connections", "history", "drills"];
 const roles = ["view", "operate", "admin"];
 
 const element = (id) => document.getElementById(id);

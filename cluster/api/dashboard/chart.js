@@ -14,8 +14,8 @@ function release() {
 // A touch that becomes a scroll is canceled. A touch on a chart points again after this.
 for (const type of ["pointerdown", "pointercancel", "hashchange"]) addEventListener(type, release, { capture: true });
 
-// chart shows lines over the same time. Each has a name, a class for its color, and values: [time, number] each, for a
-// period of the length that step names. spans are times to point out, such as those of a fault.
+// chart shows lines over the same time. Each has a name, which may have an href, a class for its color, and values: [time, number]
+// each, for a period of the length that step names. spans are times to point out, such as those of a fault.
 export function chart({ title, lines, write, step, spans = [] }) {
   const all = lines.flatMap((l) => l.values), times = lines[0].values.map(([t]) => t);
   const from = Math.min(...times), to = Math.max(...times, ...spans.map((s) => s.to));
@@ -35,7 +35,7 @@ export function chart({ title, lines, write, step, spans = [] }) {
   const leave = (event) => { if (event.pointerType === "mouse") release(); };
   return h("figure", { class: "chart" },
     h("figcaption", null, h("p", null, h("b", null, title), " ", h("span", { class: "dim at" }, chosen ? `${step} from ${clock(times[at])}` : `latest ${step}`)),
-      lines.map((l) => h("span", { class: `key ${l.class}` }, `${l.name} `, h("output", null, at < 0 ? "–" : write(l.values[at][1]))))),
+      lines.map((l) => h("span", { class: `key ${l.class}` }, l.href ? h("a", { href: l.href }, l.name) : l.name, " ", h("output", null, at < 0 ? "–" : write(l.values[at][1]))))),
     lines[0].values.length < 2 ? h("p", { class: "dim" }, "There is not enough data for a chart yet.") : h("div", { class: "plot" },
       h("span", { class: "top" }, write(top)),
       h("svg", { viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: "none", role: "img", "aria-label": describe(title, lines, write), onpointerdown: point, onpointermove: point, onpointerleave: leave },

@@ -96,7 +96,7 @@ func TestALargeClusterInABrowser(t *testing.T) {
 
 	do(t, ctx, "take a phone", chromedp.EmulateViewport(320, 600))
 	for view, title := range map[string]string{
-		"": "Overview", "servers": "Servers", "traffic": "Traffic", "history": "History", "drills": "Drills",
+		"": "Overview", "servers": "Servers", "traffic": "Traffic", "history": "History", "drills": "Drills", "logs": "Log", "connections": "Connections",
 		"pool/pool77": "Pool pool77", "vip/vip7": "VIP vip7", "node/n1": "Node n1", "router/tor1": "Router tor1", "listener/vip7": "Listener vip7",
 	} {
 		do(t, ctx, "open "+view, chromedp.Navigate(address+"#/"+view))

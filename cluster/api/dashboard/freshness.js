@@ -20,6 +20,7 @@ export function freshness(polls) {
     received: received.length > 0 ? Math.min(...received) : 0, // of the oldest data
     // A view says itself that its object does not exist.
     errors: [...new Map(all.filter((p) => p.error && !unreachable(p) && p.error.code !== "not_found").map((p) => [p.error.message, p.error])).values()],
+    notFound: all.find((p) => p.error?.code === "not_found")?.error,
     stale: beat.stale,
     missing: missingNodes(all.map((p) => p.answer ?? {})),
   };

@@ -81,6 +81,8 @@ func large() map[string]any {
 		"/v1/history":         object{"records": list{object{"version": 3, "revision": 9, "time": at, "by": "operator ann", "comment": hostile, "changes": list{object{"kind": "pool", "name": "pool0", "action": "change", "fields": list{"balance: random -> latency"}}}}}, "version": 3, "oldest_version": 1, "drains": list{}},
 		"/v1/faults":          object{"faults": list{}, "unasked": list{}, "drill": "", "drill_id": ""},
 		"/v1/audit":           object{"records": list{}},
+		"/v1/logs":            logAnswer(),
+		"/v1/connections":     connectionsAnswer(),
 		"/v1/vips/vip7":       object{"nodes": list{}},
 		"/v1/node:drain":      object{"finished": 3, "cut": 1},
 		"/v1/removal:explain": object{"remaining": list{"pool0/s100"}, "unasked": list{}},

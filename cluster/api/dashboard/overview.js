@@ -5,7 +5,7 @@ import { h } from "./dom.js";
 import { matches } from "./model.js";
 import { cut, find, mark } from "./parts.js";
 import { picture } from "./picture.js";
-import { link } from "./place.js";
+import { link, logLink } from "./place.js";
 import { clock, list, many, milliseconds, rate } from "./words.js";
 
 export const overview = {
@@ -34,7 +34,7 @@ export const overview = {
 // news lists what needs somebody's attention, the most urgent first.
 function news(m, errors, faults, fresh) {
   const found = [];
-  const tell = (state, text, href) => found.push({ state, text, href });
+  const tell = (state, text, href, requests) => found.push({ state, text, href, requests });
   if (faults?.drill) tell("bad", `The drill ${faults.drill} runs, by ${faults.by}.`, "#/drills"); // It comes first, since it explains the others.
   for (const v of m.vips) {
     const does = v.mode === "arp" ? "holds" : "announces";
@@ -45,7 +45,7 @@ function news(m, errors, faults, fresh) {
   for (const n of m.nodes) if (n.state === "bad") tell("bad", n.alive ? `${n.name} does not answer.` : `${n.name} is down.`, link("node", n.name));
   for (const p of m.pools) {
     const n = errors.get(p.name);
-    if (n > 0) tell("bad", `${p.name} had ${rate(n)} errors/s in the last minute.`, link("pool", p.name));
+    if (n > 0) tell("bad", `${p.name} had ${rate(n)} errors/s in the last minute.`, link("pool", p.name), logLink({ status: "error", pool: p.name, last: "5m" }));
     const failing = p.servers.filter((s) => s.state === "bad" || s.state === "part");
     if (failing.length > 0) tell(p.usable === 0 ? "bad" : "part", `${p.name}: ${list(failing.map((s) => s.name))} ${failing.length === 1 ? "is" : "are"} not healthy.`, link("pool", p.name));
     else if (p.state === "bad" && p.vips.length > 0) tell("bad", `${p.name} has no usable server.`, link("pool", p.name));
@@ -65,7 +65,7 @@ function news(m, errors, faults, fresh) {
   const order = { bad: 0, part: 1, away: 2 };
   found.sort((a, b) => order[a.state] - order[b.state]);
   const few = 5, most = 100;
-  const item = (f) => h("li", { class: `mark ${f.state}` }, h("a", { href: f.href }, f.text));
+  const item = (f) => h("li", { class: `mark ${f.state}` }, h("a", { href: f.href }, f.text), f.requests && [" ", h("a", { href: f.requests }, "Show the requests")]);
   return h("section", { key: "news", class: "news", "aria-label": "What needs attention" },
     h("ul", null, found.slice(0, few).map(item)),
     found.length > few && h("details", null, h("summary", null, `${found.length - few} more`), h("ul", null, found.slice(few, most).map(item)), cut(most, found.length, "problems")));
@@ -84,13 +84,13 @@ function foundServers(m, text) {
 // figures come, so that the picture below them does not move just when somebody clicks on it.
 function tiles(cluster, f) {
   const past = (pick) => cluster?.history.map((m) => pick(m.figures)) ?? [];
-  const tile = (name, value, pick, style) => h("a", { class: "tile", href: "#/traffic" }, h("span", { class: "dim" }, name), h("b", null, value ?? "–"), pick && small(past(pick), style));
+  const tile = (name, href, value, pick, style) => h("a", { class: "tile", href }, h("span", { class: "dim" }, name), h("b", null, value ?? "–"), pick && small(past(pick), style));
   return [
     h("nav", { key: "tiles", class: "tiles", "aria-label": "Traffic" },
-      tile("requests/s", f && rate(f.requests), (x) => x.requests, "first"),
-      tile("errors/s", f && rate(f.errors), (x) => x.errors, "bad"),
-      tile("95 % within", f && milliseconds(f.p95_ms), (x) => x.p95_ms, "second"),
-      tile("open connections", f?.open.toLocaleString("en"))),
+      tile("requests/s", "#/traffic", f && rate(f.requests), (x) => x.requests, "first"),
+      tile("errors/s", logLink({ status: "error", last: "1h" }), f && rate(f.errors), (x) => x.errors, "bad"),
+      tile("95 % within", "#/traffic", f && milliseconds(f.p95_ms), (x) => x.p95_ms, "second"),
+      tile("open connections", "#/connections", f?.open.toLocaleString("en"))),
     h("p", { key: "period", class: "dim caption" }, "Numbers: the last 10 to 20 seconds. Lines: the last hour."),
   ];
 }

@@ -6,6 +6,9 @@ export function link(kind, name, settings) {
   return `#/${kind}/${encodeURIComponent(name)}${settings ? `?${new URLSearchParams(settings)}` : ""}`;
 }
 
+// logLink returns the address of the log with some filters.
+export const logLink = (filters) => `#/logs?${new URLSearchParams(filters)}`;
+
 function parts() {
   const [, path, query] = /^#?\/?([^?]*)\??(.*)$/s.exec(location.hash);
   return { path, query: new URLSearchParams(query) };

@@ -1,5 +1,5 @@
 // Lists servers with their state and the last check's answer. Operators drain them and set weights here.
-import { activity, charts, hour } from "./activity.js";
+import { activity, charts, errorRate, hour } from "./activity.js";
 import { write } from "./api.js";
 import { applied, comment, field, question } from "./ask.js";
 import { h } from "./dom.js";
@@ -33,7 +33,7 @@ export const pool = {
       h("p", null, mark(p.state, p.word), p.vips.length > 0 && [" behind ", p.vips.slice(0, most).map((v) => [h("a", { href: link("vip", v) }, v), " "]), p.vips.length > most && `and ${p.vips.length - most} more`]),
       filter(app),
       app.data.servers && table(app, p.servers),
-      app.data.pool && charts(app.data.pool.activities[0]),
+      app.data.pool && charts(app.data.pool.activities[0], { of: { pool: p.name } }),
     ];
   },
 };
@@ -67,7 +67,7 @@ function row(app, s, f) {
     cell("Last check", s.operator_state === "MAINTENANCE" ? "not checked" : check ? [long(check.last_reason || "none yet"), h("span", { class: "dim" }, [check.last_check && ago(check.last_check), s.nodes.length > 1 && `by ${s.check.node}`].filter(Boolean).join(" "))] : "–"),
     cell("In flight", s.inFlight === 0 ? "idle" : s.inFlight.toLocaleString("en")),
     cell("Requests/s", f ? rate(f.requests) : "–"),
-    cell("Errors/s", f ? h("span", { class: f.errors > 0 ? "mark bad" : "" }, rate(f.errors)) : "–"),
+    cell("Errors/s", f ? errorRate(f.errors, { server: s.id, last: "5m" }) : "–"),
     cell("Weight", s.weight, s.weight !== s.configured_weight && h("span", { class: "dim" }, `configured ${s.configured_weight}`)),
     h("td", { class: "actions" }, app.may("operate") && h("div", { class: "buttons" },
       s.operator_state === "READY"

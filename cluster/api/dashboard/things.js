@@ -69,7 +69,7 @@ export const node = {
       ]),
       n.trouble.map((text) => h("p", { class: "trouble" }, text)),
       drainButton(app, n),
-      data.figures?.activities[0] && charts(data.figures.activities[0]),
+      data.figures?.activities[0] && charts(data.figures.activities[0], { of: { node: name } }),
       data.sessions && [
         h("h2", null, "BGP sessions"),
         sessions.length === 0 ? h("p", { class: "dim" }, "none") : table(["Neighbor", ...sessionHeads], sessions.map((s) => [h("a", { href: link("router", s.router) }, s.neighbor), ...sessionCells(s)])),
@@ -123,7 +123,7 @@ export const listener = {
   needs: ["status", "config"],
   sources: ({ name }) => ({ figures: hour("listener", name), routes: activity({ kind: "route", names: name, last: "1h", history: true, limit: 100 }) }),
   show: ({ model, data, name }) => !model.config.listeners?.some((l) => l.name === name) ? missing("listener", name) : [
-    data.figures && (data.figures.activities[0] ? charts(data.figures.activities[0]) : h("p", null, "It has had no traffic in the last hour.")),
+    data.figures && (data.figures.activities[0] ? charts(data.figures.activities[0], { of: { listener: name } }) : h("p", null, "It has had no traffic in the last hour.")),
     data.routes?.activities.length > 0 && [h("h2", null, "Routes"), figuresTable("route", "1h", data.routes)],
   ],
 };

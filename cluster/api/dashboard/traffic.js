@@ -1,9 +1,9 @@
 // Shows what the cluster did in the last hour, and which of its parts did most.
-import { activity, charts, hour } from "./activity.js";
+import { activity, charts, errorRate, hour } from "./activity.js";
 import { small } from "./chart.js";
 import { h } from "./dom.js";
 import { choice, cut, find, table } from "./parts.js";
-import { link } from "./place.js";
+import { link, logLink } from "./place.js";
 import { bytes, milliseconds, rate } from "./words.js";
 
 const periods = { "1h": "last hour", "5m": "last 5 minutes" };
@@ -35,8 +35,8 @@ export function figuresTable(kind, last, { activities, all }) {
   if (activities.length === 0) return h("p", { class: "dim" }, "There are none.");
   const row = ({ name, figures: f, history }) => Object.assign([
     h("a", { href: link({ route: "listener", server: "pool" }[kind] ?? kind, name.split("/")[0]) }, name),
-    rate(f.requests), small(history.map((m) => m.figures.requests), "first"), h("span", { class: f.errors > 0 ? "mark bad" : "" }, rate(f.errors)),
-    rate(f.client_errors), rate(f.refusals), milliseconds(f.p95_ms), bytes(f.bytes_in + f.bytes_out),
+    rate(f.requests), small(history.map((m) => m.figures.requests), "first"), errorRate(f.errors, { [kind]: name, last }),
+    h("a", { href: logLink({ status: "4xx", [kind]: name, last }) }, rate(f.client_errors)), rate(f.refusals), milliseconds(f.p95_ms), bytes(f.bytes_in + f.bytes_out),
   ], { key: name });
   return [
     h("p", { class: "dim caption" }, `Averages and percentiles of the ${periods[last]}.`, kind === "route" && " The row (none) has the requests that no route takes."),
