@@ -369,6 +369,10 @@ func (l *Listener) ResolveDefaults() {
 
 // check checks the rules for several fields of a listener together.
 func (l Listener) check(c *Checker, path string) {
+	if c.Extensions && l.Extends() {
+		l.checkExtension(c, path)
+		return
+	}
 	switch {
 	case c.Has(path, "redirect_https", l) && l.Protocol == ProtocolHTTP:
 		if c.Has(path, "pool", l) {

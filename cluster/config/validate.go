@@ -24,6 +24,7 @@ func (c Config) Validate() diag.FieldErrors {
 type Checker struct {
 	schema.Checker
 	open    credential.Opener      // decrypts sealed secrets; nil: their content is not checked
+	shared  *Index                 // the shared listeners, while an owner's document is checked
 	chains  map[string]parsedChain // by their text
 	trusted map[string]Secret      // the keys of valid certificates, by their chains
 }

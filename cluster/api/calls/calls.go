@@ -29,6 +29,8 @@ type Call struct {
 	Role security.Role
 	// ViewDryRun lets the role view make a dry run, which changes nothing.
 	ViewDryRun bool
+	// Operate, if it is not nil, reports whether the role operate may make a request. The service checks the rest.
+	Operate func(request any) bool
 	// AnyNode also lets a node make the call that is no longer a member.
 	AnyNode bool
 	// Scope says whether a token with an owner may make the call.
@@ -128,6 +130,9 @@ func (c *Call) Method() string {
 func (c *Call) RoleFor(request any) security.Role {
 	if c.ViewDryRun && dryRun(request) {
 		return security.View
+	}
+	if c.Operate != nil && c.Operate(request) {
+		return security.Operate
 	}
 	return c.Role
 }

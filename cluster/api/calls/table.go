@@ -1,6 +1,8 @@
 package calls
 
 import (
+	"regexp"
+
 	"google.golang.org/grpc/codes"
 
 	"github.com/pharos-lb/pharos/cluster/api/listing"
@@ -38,7 +40,7 @@ var All = []Call{
 		},
 	},
 	{
-		Name: "Set", Role: security.Admin, ViewDryRun: true, CatchUp: true, Record: record(recordSet),
+		Name: "Set", Role: security.Admin, ViewDryRun: true, CatchUp: true, Record: record(recordSet), Operate: setsSplit,
 		Advice: `"pharos get" shows whether it was made`, Routes: []Route{{Verb: "POST", Path: "/v1/config:set", ID: "setValue"}},
 	},
 	{Name: "History", Role: security.View, CatchUp: true, Routes: get("/v1/history")},
@@ -177,6 +179,13 @@ var All = []Call{
 	{Name: "NodeWAFReport"},
 	{Name: "NodeAudit"},
 	{Name: "NodeLogs"},
+}
+
+var splitPath = regexp.MustCompile(`^listeners\..+\.routes\..+\.split$`)
+
+func setsSplit(request any) bool {
+	set, _ := request.(*pharosv1.SetRequest)
+	return splitPath.MatchString(set.GetPath())
 }
 
 func always(any) bool { return true }

@@ -4,6 +4,8 @@ package configure
 import (
 	"cmp"
 	"context"
+	"sync"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -11,7 +13,6 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/apierr"
 	"github.com/pharos-lb/pharos/cluster/api/auditing"
 	"github.com/pharos-lb/pharos/cluster/api/calls"
-	"github.com/pharos-lb/pharos/cluster/api/history"
 	"github.com/pharos-lb/pharos/cluster/api/host"
 	"github.com/pharos-lb/pharos/cluster/api/leader"
 	"github.com/pharos-lb/pharos/cluster/api/outage"
@@ -41,6 +42,8 @@ type Service struct {
 	Auditor  *auditing.Service
 	Rotator  *rotation.Service
 	Traffic  *traffic.Service
+
+	turn turn
 }
 
 // Apply implements pharosv1.ControlServer. The node that gets the request parses the document,
@@ -61,7 +64,7 @@ func (s *Service) Apply(ctx context.Context, request *pharosv1.ApplyRequest) (re
 	})
 }
 
-// apply carries out a request. prepare returns the new configuration with sealed secrets, and the size of its document.
+// apply carries out a request. prepare returns the owner's new part of the configuration with sealed secrets, and the size of its document.
 func (s *Service) apply(ctx context.Context, request *pharosv1.ApplyRequest, prepare func() (config.Config, int, error)) (*pharosv1.ApplyResponse, error) {
 	timeout, err := calls.WaitTimeout(request.GetWaitTimeout())
 	if err != nil {
@@ -74,26 +77,43 @@ func (s *Service) apply(ctx context.Context, request *pharosv1.ApplyRequest, pre
 	note.Comment = calls.Comment(request) // The limit applies only to the caller's own words.
 	release := s.Rotator.LockSealing()
 	defer release()
-	config, size, err := prepare()
+	note.Owner = request.GetOwner()
+	part, size, err := prepare()
 	if err != nil {
 		return nil, err
 	}
+	endTurn := func() {}
+	if note.Owner != config.Platform && !request.GetDryRun() {
+		endTurn = s.turn.take(ctx, s.Leader.LeaderWait)
+		defer endTurn()
+	}
 	state := s.Cluster.State()
 	present := state.Snapshot
-	config = state.Renewed(config)
 	if request.GetDryRun() {
-		config = redact.WithoutGuesses(ctx, config, present.Config)
+		part = redact.WithoutGuesses(ctx, state.Renewed(part), present.Config.Part(note.Owner))
 	}
-	response := &pharosv1.ApplyResponse{Version: present.Version, Changes: view.Changes(present.Config, config)}
-	response.Warnings = advice.ForChange(present.Config, config, s.Peers.NodeNames(state))
+	cfg, refusal := s.Preparer.Compose(ctx, state, request, part)
+	// A call that the client repeats may seem to undo its own change, which Overwrite finds out first.
+	if refusal != nil && (request.GetDryRun() || request.Base != nil || status.Code(refusal) != codes.FailedPrecondition) {
+		return nil, refusal
+	}
+	response := &pharosv1.ApplyResponse{Version: present.Version, Changes: view.ChangesOf(note.Owner, present.Config, cfg)}
+	response.Warnings = advice.ForChange(present.Config.Part(note.Owner), part, s.Peers.NodeNames(state))
 	if request.GetDryRun() {
-		if err := s.Preparer.CheckBase(state, config, request.Base, request.GetDocument(), request.GetForce()); err != nil {
-			return nil, err
-		}
 		return response, nil
 	}
-	command := fsm.Command{By: calls.Caller(ctx), Note: note, ApplyConfig: &fsm.ApplyConfig{Config: config, Base: request.Base}}
-	result, err := s.submitConfig(ctx, command, request, size)
+	change := leader.Replacement{Command: fsm.Command{By: calls.Caller(ctx), Note: note}, Size: size, Part: cfg.Part(note.Owner), Compose: func(now fsm.State) (config.Config, error) {
+		if now.Snapshot.Version == present.Version {
+			return cfg, refusal
+		}
+		return s.Preparer.Compose(ctx, now, request, part)
+	}}
+	submit := s.Leader.Overwrite
+	if request.Base != nil {
+		submit = s.Leader.Replace
+	}
+	result, err := submit(ctx, change)
+	endTurn()
 	if err := cmp.Or(err, apierr.Refused(result.Err())); err != nil {
 		return nil, err
 	}
@@ -105,16 +125,23 @@ func (s *Service) apply(ctx context.Context, request *pharosv1.ApplyRequest, pre
 	return response, nil
 }
 
-// submitConfig has the leader carry out a command with the configuration of a request.
-func (s *Service) submitConfig(ctx context.Context, command fsm.Command, request *pharosv1.ApplyRequest, size int) (fsm.Result, error) {
-	if request.Base != nil {
-		return s.Leader.ProposeLarge(ctx, command, size)
+// turn lets the changes of owners through this node follow each other. Each is composed for one version, so of many at
+// once, all but one would have to start again.
+type turn struct {
+	once sync.Once
+	held chan struct{}
+}
+
+// take waits for the turn, but no longer than a limit, so that changes fail together while there is no leader.
+func (t *turn) take(ctx context.Context, limit time.Duration) (end func()) {
+	t.once.Do(func() { t.held = make(chan struct{}, 1) })
+	select {
+	case t.held <- struct{}{}:
+		return sync.OnceFunc(func() { <-t.held })
+	case <-time.After(limit):
+	case <-ctx.Done():
 	}
-	var allowed func(fsm.State) error
-	if from, said := s.Preparer.MadeFrom(request.GetDocument()); said && !request.GetForce() {
-		allowed = func(state fsm.State) error { return history.CheckUndo(state, from, command.ApplyConfig.Config) }
-	}
-	return s.Leader.Overwrite(ctx, command, size, allowed)
+	return func() {}
 }
 
 const (
@@ -141,16 +168,24 @@ func (s *Service) Set(ctx context.Context, request *pharosv1.SetRequest) (respon
 	for try := 1; ; try++ {
 		var base uint64
 		apply := &pharosv1.ApplyRequest{
-			Base: &base, DryRun: request.GetDryRun(), Wait: request.GetWait(), WaitTimeout: request.GetWaitTimeout(), Comment: request.GetComment(),
+			Base: &base, DryRun: request.GetDryRun(), Wait: request.GetWait(), WaitTimeout: request.GetWaitTimeout(), Comment: request.GetComment(), Owner: request.GetOwner(),
 		}
 		response, err = s.apply(ctx, apply, func() (config.Config, int, error) {
 			state := s.Cluster.State()
 			base = state.Snapshot.Version
-			config, size, err := s.Preparer.Edited(ctx, state.Snapshot.Config, edit)
-			if err == nil && !request.GetForce() {
-				err = s.Traffic.MayTakeOut(ctx, state, outage.TakenOutByEdit(state, config))
+			present, owner := state.Snapshot.Config, request.GetOwner()
+			part, size, err := s.Preparer.Edited(ctx, present, owner, edit)
+			if err != nil {
+				return part, size, err
 			}
-			return config, size, err
+			next := present.With(owner, part)
+			if !redact.SeesSecrets(ctx) && !request.GetDryRun() && !config.SameButSplitWeights(present, next) {
+				return part, size, status.Error(codes.PermissionDenied, `the role "operate" may change only the weights of a split: other pools need the role "admin"`)
+			}
+			if !request.GetForce() {
+				err = s.Traffic.MayTakeOut(ctx, state, outage.TakenOutByEdit(state, next))
+			}
+			return part, size, err
 		})
 		if status.Code(err) != codes.FailedPrecondition || try == setTries {
 			return response, err

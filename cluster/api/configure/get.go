@@ -14,27 +14,35 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/configdoc"
 	"github.com/pharos-lb/pharos/cluster/api/history"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/prepare"
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
 // Get implements pharosv1.ControlServer.
 func (s *Service) Get(ctx context.Context, request *pharosv1.GetRequest) (*pharosv1.GetResponse, error) {
-	snapshot := s.Cluster.State().Snapshot
+	snapshot, owner := s.Cluster.State().Snapshot, request.GetOwner()
+	if err := prepare.CheckOwner(snapshot.Config, owner); err != nil {
+		return nil, err
+	}
 	if request.Version != nil {
 		var err error
 		if snapshot, err = history.ConfigOf(s.Cluster.State(), request.GetVersion()); err != nil {
 			return nil, err
 		}
 	}
+	if owner != config.Platform || !request.GetAllOwners() {
+		snapshot.Config = snapshot.Config.Part(owner)
+	}
 	config := s.Redactor.Config(ctx, snapshot.Config)
 	if request.GetDocument() {
-		return &pharosv1.GetResponse{Version: snapshot.Version, Document: append([]byte(s.firstLine(snapshot.Version)), config.Excerpt()...)}, nil
+		return &pharosv1.GetResponse{Version: snapshot.Version, Owner: owner, Document: append([]byte(s.firstLine(snapshot.Version)), config.Excerpt()...)}, nil
 	}
 	data, err := configdoc.Containing(config, request.GetKind(), request.GetName()).MarshalJSON()
 	if err != nil {
 		return nil, status.Errorf(codes.Internal, "encode the configuration: %v", err)
 	}
-	return &pharosv1.GetResponse{Version: snapshot.Version, ConfigJson: data}, nil
+	return &pharosv1.GetResponse{Version: snapshot.Version, Owner: owner, ConfigJson: data}, nil
 }
 
 // firstLine returns the comment that a document begins with. It says which version the document was
@@ -53,8 +61,11 @@ func (s *Service) History(_ context.Context, request *pharosv1.HistoryRequest) (
 		return nil, err
 	}
 	state := s.Cluster.State()
+	if err := prepare.CheckOwner(state.Snapshot.Config, request.GetOwner()); err != nil {
+		return nil, err
+	}
 	response := history.Page(state, request)
-	if request.Version == nil {
+	if request.Version == nil && request.GetOwner() == config.Platform {
 		response.Drains = history.DrainsOfPage(s.Auditor.Drains(), state.History, request, response)
 	}
 	return response, nil

@@ -33,7 +33,7 @@ const entry = (key, title, r, extra, ...details) => h("li", { key },
 function record(app, { version, oldest_version: oldest }, r) {
   if (isOperation(r)) return entry(r.revision, "Operation", r, null, changes(r.changes));
   const restorable = r.version !== version && r.version >= oldest && app.may("admin");
-  return entry(r.revision, `Version ${r.version}`, r, restorable && h("button", { onclick: () => rollback(app, r.version, version) }, "Roll back to this"), changes(r.changes));
+  return entry(r.revision, `Version ${r.version}`, r, restorable && h("button", { onclick: () => rollback(app, r, version) }, "Roll back to this"), changes(r.changes));
 }
 
 const drain = (r) => entry(`${r.node} ${r.id}`, `${r.action === "drain" ? "Drain" : "Return"} of ${r.node}`, r,
@@ -83,16 +83,16 @@ function difference(text) {
   return field ? [field, h("del", null, before), " → ", h("ins", null, after)] : text;
 }
 
-// rollback refuses to undo a change that came after the version that the user has seen.
-const rollback = (app, version, seen) => question({
+// rollback restores the objects of the owner who made a version. It refuses to undo a change that came after the version that the user has seen.
+const rollback = (app, { version, owner }, seen) => question({
   title: `Roll back to version ${version}?`, button: "Roll back", danger: true, fields: [comment()],
-  text: h("p", null, `The configuration becomes what it was in version ${version}, as a new version. Later changes are undone on all nodes:`),
+  text: h("p", null, `The configuration${owner ? ` of ${owner}` : ""} becomes what it was in version ${version}, as a new version. Later changes are undone on all nodes:`),
   async check() {
-    const plan = await write("/v1/config:rollback", { of_version: version, base: seen, dry_run: true });
+    const plan = await write("/v1/config:rollback", { of_version: version, owner, base: seen, dry_run: true });
     return { text: [changes(plan.changes), plan.warnings.map((w) => h("p", { class: "trouble" }, w))] };
   },
   async act(values) {
-    const done = await write("/v1/config:rollback", { of_version: version, base: seen, wait: true, ...values });
+    const done = await write("/v1/config:rollback", { of_version: version, owner, base: seen, wait: true, ...values });
     app.refresh();
     if (done.changes.length === 0) return `Nothing was changed: the configuration already equals version ${version}.`;
     return applied(`The configuration was rolled back to version ${version}, as version ${done.version}.`, done.nodes);

@@ -4,7 +4,7 @@ import { list, many } from "./words.js";
 // What each answer is called here, and where it is from. A view names those that it needs.
 export const sources = {
   status: { path: "/v1/status" },
-  config: { path: "/v1/config", keep: true },
+  config: { path: "/v1/config", query: { all_owners: true }, keep: true },
   problems: { path: "/v1/members", query: { problems: true } },
   servers: { path: "/v1/servers" },
   routing: { path: "/v1/routing", query: { brief: true } },

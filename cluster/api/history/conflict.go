@@ -15,9 +15,18 @@ import (
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
+// ChangedSince reports whether an owner's part of the configuration may have changed since a version.
+func ChangedSince(state fsm.State, owner string, version uint64) bool {
+	if version == state.Snapshot.Version {
+		return false
+	}
+	return version > state.Snapshot.Version || version < state.Oldest() ||
+		slices.ContainsFunc(state.History, func(r fsm.Record) bool { return r.Version > version && r.Undo != nil && r.Owner == owner })
+}
+
 // CheckUndo returns an error if a configuration that was made from an earlier version would change what has changed
 // since. It does not matter who has changed it, since several people and programs may use one certificate or token.
-func CheckUndo(state fsm.State, from uint64, cfg config.Config) error {
+func CheckUndo(state fsm.State, owner string, from uint64, cfg config.Config) error {
 	if from >= state.Snapshot.Version {
 		return nil
 	}
@@ -37,7 +46,7 @@ func CheckUndo(state fsm.State, from uint64, cfg config.Config) error {
 		if r.Version <= from {
 			break
 		}
-		if r.Undo == nil {
+		if r.Undo == nil || r.Owner != owner {
 			continue
 		}
 		var undone []string

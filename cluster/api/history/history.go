@@ -81,7 +81,7 @@ func records(state fsm.State) iter.Seq2[fsm.Record, func() []diff.Change] {
 
 func changesOf(r fsm.Record, before, after config.Config) []diff.Change {
 	if r.Servers == nil {
-		return diff.Changes(before, after)
+		return diff.Changes(diff.SeenBy(r.Owner, before, after))
 	}
 	var fields []string
 	if r.Servers.State != nil {
@@ -138,6 +138,11 @@ func ParsePage(request *pharosv1.HistoryRequest) error {
 // Page returns a page of the history without its drains.
 func Page(state fsm.State, request *pharosv1.HistoryRequest) *pharosv1.HistoryResponse {
 	response := &pharosv1.HistoryResponse{OldestVersion: state.Oldest(), Version: state.Snapshot.Version, Trial: view.RunningTrial(state)}
+	owner, index := request.GetOwner(), state.Snapshot.Config.Index()
+	foreign := func(c diff.Change) bool { return index.OwnerOf(c.Kind, c.Name) != owner }
+	if owner != config.Platform {
+		response.Trial = nil
+	}
 	limit := int(request.GetLimit())
 	for r, changed := range records(state) {
 		switch {
@@ -145,18 +150,24 @@ func Page(state fsm.State, request *pharosv1.HistoryRequest) *pharosv1.HistoryRe
 			return response
 		case request.GetBeforeRevision() > 0 && r.Revision >= request.GetBeforeRevision(), request.Version != nil && r.Version != request.GetVersion():
 			continue
+		case owner != config.Platform && r.Owner != owner && (r.Servers == nil || r.Owner != config.Platform || !slices.ContainsFunc(changed(), func(c diff.Change) bool { return !foreign(c) })):
+			continue
 		case limit > 0 && len(response.Records) == limit:
 			response.NextPageToken = strconv.FormatUint(response.Records[limit-1].GetRevision(), 10)
 			return response
 		}
-		response.Records = append(response.Records, recordView(r, changed()))
+		changes := changed()
+		if owner != config.Platform && r.Owner != owner { // The platform's operator has changed servers, and perhaps not only this owner's.
+			changes = slices.DeleteFunc(changes, foreign)
+		}
+		response.Records = append(response.Records, recordView(r, changes))
 	}
 	return response
 }
 
 func recordView(r fsm.Record, changed []diff.Change) *pharosv1.HistoryRecord {
 	return &pharosv1.HistoryRecord{
-		Version: r.Version, Revision: r.Revision, Time: timestamppb.New(r.At), By: r.By, From: r.From, Comment: r.Comment, Changes: view.ChangeList(changed),
+		Version: r.Version, Revision: r.Revision, Time: timestamppb.New(r.At), By: r.By, From: r.From, Comment: r.Comment, Owner: r.Owner, Changes: view.ChangeList(changed),
 	}
 }
 

@@ -139,25 +139,59 @@ func (s *Service) once(ctx context.Context, c onceChange) (fsm.Result, error) {
 	}
 }
 
-// Overwrite asks the leader to replace the configuration exactly once, whatever its version is.
-// allowed returns an error if the change must not be made in a state. size is that of the document.
-// The errors are those of Propose.
-func (s *Service) Overwrite(ctx context.Context, command fsm.Command, size int, allowed func(fsm.State) error) (fsm.Result, error) {
-	config := command.ApplyConfig.Config
+// Replacement replaces one owner's part of the configuration.
+type Replacement struct {
+	Command fsm.Command   // has the caller and the note, whose Owner is that of Part
+	Part    config.Config // see config.Config.Part
+	Size    int           // the bytes of its document
+	// Compose returns the whole configuration that is to follow that of a state, or why there must be none.
+	Compose func(fsm.State) (config.Config, error)
+}
+
+func (s *Service) propose(ctx context.Context, r Replacement, cfg config.Config, base uint64) (fsm.Result, error) {
+	r.Command.ApplyConfig = &fsm.ApplyConfig{Config: cfg, Base: &base}
+	return s.ProposeLarge(ctx, r.Command, r.Size)
+}
+
+// Replace asks the leader to make a replacement, and starts again as long as other changes come first and Compose accepts
+// them. It makes no further try if an outcome is unknown. The errors are those of Propose.
+func (s *Service) Replace(ctx context.Context, r Replacement) (fsm.Result, error) {
+	for {
+		state := s.Cluster.State()
+		cfg, err := r.Compose(state)
+		if err != nil {
+			return fsm.Result{}, err
+		}
+		result, err := s.propose(ctx, r, cfg, state.Snapshot.Version)
+		if err != nil || !errors.Is(result.Err(), fsm.ErrConflict) || s.Cluster.State().Snapshot.Version == state.Snapshot.Version {
+			return result, err
+		}
+	}
+}
+
+// Overwrite asks the leader to make a replacement exactly once, whatever the version is. The errors are those of Propose.
+func (s *Service) Overwrite(ctx context.Context, r Replacement) (fsm.Result, error) {
+	var cfg config.Config
 	return s.once(ctx, onceChange{
-		method: pharosv1.Control_Apply_FullMethodName, allowed: allowed,
+		method: pharosv1.Control_Apply_FullMethodName,
+		allowed: func(state fsm.State) (err error) {
+			cfg, err = r.Compose(state)
+			return err
+		},
 		made: func(now fsm.State, b start) (fsm.Result, bool, bool) {
 			if !b.known {
-				return fsm.Result{Version: now.Snapshot.Version, Revision: now.Revision}, madeLast(now, command), false
+				return fsm.Result{Version: now.Snapshot.Version, Revision: now.Revision}, madeLast(now, r), false
 			}
-			version, made, known := madeSince(now, b.since, config)
+			version, made, known := madeSince(now, b.since, r)
 			return fsm.Result{Version: version, Revision: now.Revision}, made, known
 		},
-		submit: func(base uint64) (fsm.Result, error) {
-			command.ApplyConfig = &fsm.ApplyConfig{Config: config, Base: &base}
-			return s.ProposeLarge(ctx, command, size)
-		},
+		submit: func(base uint64) (fsm.Result, error) { return s.propose(ctx, r, cfg, base) },
 	})
+}
+
+// in reports whether a configuration has the part.
+func (r Replacement) in(cfg config.Config) bool {
+	return diff.Equal(cfg.Part(r.Command.Note.Owner), r.Part)
 }
 
 // Operate asks the leader to change the operators' settings for servers, exactly once.
@@ -194,31 +228,34 @@ func operatedSince(state fsm.State, b start, by string, change fsm.OperateServer
 	return result, made, made || known || state.Revision == b.since
 }
 
-// madeSince returns the first version since a request began that has a configuration. A later one with the same
-// configuration is another caller's. If another caller has made the first one, it counts as well: a second one
+// madeSince returns the first version since a request began that has a replacement. A later one with the same
+// part is another caller's. If another caller has made the first one, it counts as well: a second one
 // would change nothing. known is false if the history does not go back so far.
-func madeSince(state fsm.State, since uint64, config config.Config) (version uint64, made, known bool) {
+func madeSince(state fsm.State, since uint64, r Replacement) (version uint64, made, known bool) {
 	for v := state.Snapshot.Version; v > since; v-- {
+		if slices.ContainsFunc(state.History, func(h fsm.Record) bool { return h.Version == v && h.Undo != nil && h.Owner != r.Command.Note.Owner }) {
+			continue
+		}
 		snapshot, err := state.Config(v)
 		if err != nil {
 			return version, made, made
 		}
-		if diff.Equal(snapshot.Config, config) {
+		if r.in(snapshot.Config) {
 			version, made = v, true
 		}
 	}
 	return version, made, true
 }
 
-// madeLast reports whether the present version is that of a command, as far as the history tells. An equal configuration
+// madeLast reports whether the present part is that of a replacement, as far as the history tells. An equal part
 // is not enough: the command may have made an earlier version, to which somebody else has gone back.
-func madeLast(state fsm.State, command fsm.Command) bool {
-	if !diff.Equal(state.Snapshot.Config, command.ApplyConfig.Config) {
+func madeLast(state fsm.State, r Replacement) bool {
+	if !r.in(state.Snapshot.Config) {
 		return false
 	}
-	for _, r := range slices.Backward(state.History) {
-		if r.Undo != nil {
-			return r.By == command.By && (command.Note == nil || r.Comment == command.Note.Comment)
+	for _, h := range slices.Backward(state.History) {
+		if note := r.Command.Note; h.Undo != nil && h.Owner == note.Owner {
+			return h.By == r.Command.By && h.Comment == note.Comment
 		}
 	}
 	return true

@@ -45,11 +45,15 @@ func (s *Service) NodePath(_ context.Context, request *pharosv1.ExplainPathReque
 
 // CompareRequests implements pharosv1.ControlServer.
 func (s *Service) CompareRequests(ctx context.Context, request *pharosv1.CompareRequestsRequest) (*pharosv1.CompareRequestsResponse, error) {
-	cfg, err := s.preparer.Requested(ctx, &pharosv1.ApplyRequest{File: request.GetFile(), Document: request.GetDocument(), OfVersion: request.OfVersion, AllowEmpty: true})
+	apply := &pharosv1.ApplyRequest{File: request.GetFile(), Document: request.GetDocument(), OfVersion: request.OfVersion, AllowEmpty: true, Force: true, Owner: request.GetOwner()}
+	cfg, err := s.preparer.Requested(ctx, apply)
 	if err != nil {
 		return nil, err
 	}
 	state := s.Cluster.State()
+	if cfg, err = s.preparer.Compose(ctx, state, apply, cfg); err != nil {
+		return nil, err
+	}
 	if !redact.SeesSecrets(ctx) && request.OfVersion == nil {
 		cfg = redact.WithoutGuesses(ctx, cfg, state.Snapshot.Config)
 		if err := redact.CheckQueryProbes(cfg, state.Snapshot.Config); err != nil {

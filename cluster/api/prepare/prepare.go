@@ -25,7 +25,6 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/docsize"
 	"github.com/pharos-lb/pharos/cluster/config/editor"
 	"github.com/pharos-lb/pharos/cluster/config/incremental"
-	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
 // Preparer prepares and validates configurations. It remembers the last one, so that it checks only what has changed.
@@ -39,6 +38,7 @@ type Preparer struct {
 	expect   func(heap uint64) // see api.Config.ExpectHeap; may be nil
 
 	validator incremental.Validator // checks edits, and what other members have parsed
+	whole     incremental.Validator // checks configurations with owners, of which parser and validator see only the platform's part
 	parser    incremental.Parser
 	checked   atomic.Pointer[config.Config] // the last result of parse; nil: none yet
 	// parsing is a lock that is held while a large document is parsed: see parse.
@@ -50,19 +50,24 @@ func New(h host.Host, liveness peers.Liveness, redactor *redact.Redactor, builds
 	return &Preparer{Host: h, liveness: liveness, redactor: redactor, builds: builds, refusals: refusals, memory: memory, expect: expect, parsing: make(chan struct{}, 1)}
 }
 
-// Requested returns the configuration that a request has or names.
+// Requested returns the part of the configuration that a request has or names: see config.Config.Part.
 func (p *Preparer) Requested(ctx context.Context, request *pharosv1.ApplyRequest) (config.Config, error) {
+	owner := request.GetOwner()
+	if err := CheckOwner(p.Cluster.State().Snapshot.Config, owner); err != nil {
+		return config.Config{}, err
+	}
 	if request.OfVersion != nil {
 		if len(request.GetDocument()) > 0 {
 			return config.Config{}, status.Error(codes.InvalidArgument, "a request can have a document or a version, but not both")
 		}
 		snapshot, err := history.ConfigOf(p.Cluster.State(), request.GetOfVersion())
-		if fieldErrs := p.firewallsFit(snapshot.Config); len(fieldErrs) > 0 {
+		part := snapshot.Config.Part(owner)
+		if fieldErrs := p.firewallsFit(part); len(fieldErrs) > 0 {
 			err = apierr.Invalid(fieldErrs)
 		}
-		return snapshot.Config, err
+		return part, err
 	}
-	config, err := p.parse(ctx, request.GetFile(), request.GetDocument())
+	config, err := p.parse(ctx, owner, request.GetFile(), request.GetDocument())
 	if err == nil && !config.HasObjects() && !request.GetAllowEmpty() {
 		err = status.Error(codes.InvalidArgument, configdoc.EmptyMessage(request.GetFile()))
 	}
@@ -71,7 +76,7 @@ func (p *Preparer) Requested(ctx context.Context, request *pharosv1.ApplyRequest
 
 // parse parses a document and encrypts its secrets, so that none is in clear text from here on.
 // It returns gRPC statuses as errors.
-func (p *Preparer) parse(ctx context.Context, file string, document []byte) (config.Config, error) {
+func (p *Preparer) parse(ctx context.Context, owner, file string, document []byte) (config.Config, error) {
 	large := len(document) > configdoc.AlwaysRead
 	if large {
 		// Large documents are parsed one at a time, since most of their memory is needed here.
@@ -89,23 +94,30 @@ func (p *Preparer) parse(ctx context.Context, file string, document []byte) (con
 	if large && p.expect != nil {
 		p.expect(size.Memory * heapShare / 100)
 	}
-	p.parser.Share(p.Cluster.State().Snapshot.Config)
-	cfg, err := p.parser.Parse(p.Identity.OpenSecret, file, document, p.refusalsOfDocuments()...)
+	state := p.Cluster.State()
+	var cfg config.Config
+	var err error
+	if owner == config.Platform {
+		p.parser.Share(state.Snapshot.Config.Part(owner))
+		cfg, err = p.parser.Parse(p.Identity.OpenSecret, file, document, p.refusalsOfDocuments()...)
+	} else {
+		cfg, err = config.ParsePart(p.openerFor(state, owner), file, document, state.Snapshot.Config)
+	}
 	switch fieldErrs, invalid := errors.AsType[diag.FieldErrors](err); {
 	case invalid:
 		return config.Config{}, apierr.Invalid(fieldErrs)
 	case err != nil:
 		return config.Config{}, status.Error(codes.InvalidArgument, err.Error())
 	}
-	present := p.Cluster.State().Snapshot.Config
-	if cfg, err = p.storable(ctx, file, p.Identity.SealLike(present, cfg), present); err == nil {
+	present := p.Cluster.State().Snapshot.Config.Part(owner)
+	if cfg, err = p.storable(ctx, owner, file, p.Identity.SealLike(present, cfg), present); err == nil && owner == config.Platform {
 		p.validator.Follow(&p.parser, cfg, size)
 	}
 	return cfg, err
 }
 
 // storable returns a valid configuration in the form in which it can follow the present one.
-func (p *Preparer) storable(ctx context.Context, file string, cfg, present config.Config) (config.Config, error) {
+func (p *Preparer) storable(ctx context.Context, owner, file string, cfg, present config.Config) (config.Config, error) {
 	if fieldErrs := append(cfg.UnexpandedVariables(present), p.firewallsFit(cfg)...); len(fieldErrs) > 0 {
 		for i := range fieldErrs {
 			fieldErrs[i].File = file
@@ -113,21 +125,32 @@ func (p *Preparer) storable(ctx context.Context, file string, cfg, present confi
 		return config.Config{}, apierr.Invalid(fieldErrs)
 	}
 	cfg = p.withStoredCredentials(ctx, cfg, present).Sharing(present)
-	p.checked.Store(&cfg)
+	if owner == config.Platform {
+		p.checked.Store(&cfg)
+	}
 	return cfg, nil
 }
 
-// Edited returns a configuration after an edit, and the size of its document. It returns gRPC statuses as errors.
-func (p *Preparer) Edited(ctx context.Context, present config.Config, edit editor.Edit) (config.Config, int, error) {
+// Edited returns an owner's part of a configuration after an edit, and the size of its document. It returns gRPC statuses as errors.
+func (p *Preparer) Edited(ctx context.Context, whole config.Config, owner string, edit editor.Edit) (config.Config, int, error) {
+	if err := CheckOwner(whole, owner); err != nil {
+		return config.Config{}, 0, err
+	}
+	if other := editor.OwnerAt(whole, edit.Path); owner == config.Platform && other != owner {
+		return config.Config{}, 0, status.Errorf(codes.InvalidArgument, "%s belongs to owner %s, not to the platform: add --owner %[2]s", edit.Path, other)
+	}
+	present := whole.Part(owner)
 	_, memory := p.leastMemory()
 	from := present
 	if !redact.SeesSecrets(ctx) { // The errors of a dry run would repeat credentials that are still in clear text.
 		from = p.redactor.Config(ctx, present)
 	}
 	// A new secret is proposed as a whole document, since only that path seals secrets.
-	if config, size, ok := p.validator.Edit(from, edit, memory, p.Identity.OpenSecret, p.refusals...); ok && config.Unsealed() == "" {
-		config, err := p.storable(ctx, "", config, present)
-		return config, size.Bytes, err
+	if owner == config.Platform {
+		if config, size, ok := p.validator.Edit(from, edit, memory, p.Identity.OpenSecret, p.refusals...); ok && config.Unsealed() == "" {
+			config, err := p.storable(ctx, owner, "", config, present)
+			return config, size.Bytes, err
+		}
 	}
 	document, err := editor.Apply(from, edit)
 	if unread := new(editor.ValueError); errors.As(err, &unread) {
@@ -136,7 +159,7 @@ func (p *Preparer) Edited(ctx context.Context, present config.Config, edit edito
 	} else if err != nil {
 		return config.Config{}, 0, status.Error(codes.InvalidArgument, err.Error())
 	}
-	config, err := p.parse(ctx, "", document)
+	config, err := p.parse(ctx, owner, "", document)
 	if fieldErrs, ok := apierr.Detail[*pharosv1.Faults](err); ok {
 		for _, f := range fieldErrs.GetFaults() {
 			f.Line, f.Column = 0, 0 // The caller has never seen this document.
@@ -196,9 +219,13 @@ func (p *Preparer) Validate(c config.Config) error {
 // key of its secrets since, even in the middle of the check. The state has their new form by then, which the
 // state machine will put in their place.
 func (p *Preparer) fieldErrors(c config.Config) diag.FieldErrors {
-	fieldErrs := p.validator.Validate(c, p.Identity.OpenSecret, p.refusals...)
+	validator := &p.validator
+	if len(c.Owners) > 0 {
+		validator = &p.whole
+	}
+	fieldErrs := validator.Validate(c, p.Identity.OpenSecret, p.refusals...)
 	if state := p.Cluster.State(); len(fieldErrs) > 0 && state.Rotation != nil {
-		return p.validator.Validate(state.Renewed(c), p.Identity.OpenSecret, p.refusals...)
+		return validator.Validate(state.Renewed(c), p.Identity.OpenSecret, p.refusals...)
 	}
 	return fieldErrs
 }
@@ -208,16 +235,4 @@ func (p *Preparer) fieldErrors(c config.Config) diag.FieldErrors {
 func (p *Preparer) MadeFrom(document []byte) (version uint64, said bool) {
 	base, said := configdoc.BaseOf(document)
 	return base.Version, said && base.Cluster == p.Identity.ClusterID()
-}
-
-// CheckBase returns an error if cfg was made from another version than that of state, and must not replace it. The
-// request names that version by its base, or else by its document.
-func (p *Preparer) CheckBase(state fsm.State, cfg config.Config, base *uint64, document []byte, force bool) error {
-	if base != nil && *base != state.Snapshot.Version {
-		return apierr.Refused(fsm.ErrConflict)
-	}
-	if from, said := p.MadeFrom(document); said && !force && base == nil {
-		return history.CheckUndo(state, from, cfg)
-	}
-	return nil
 }

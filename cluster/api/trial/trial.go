@@ -69,15 +69,20 @@ func (s *Service) BeginTrial(ctx context.Context, request *pharosv1.BeginTrialRe
 	note.Comment = calls.Comment(request) // The limit applies only to the caller's own words.
 	release := s.Rotator.LockSealing()
 	defer release()
-	config, err := s.Preparer.Requested(ctx, &pharosv1.ApplyRequest{
+	apply := &pharosv1.ApplyRequest{
 		File: request.GetFile(), Document: request.GetDocument(), OfVersion: request.OfVersion, AllowEmpty: request.GetAllowEmpty(),
-	})
+		Base: request.Base, Force: request.GetForce(), Owner: request.GetOwner(),
+	}
+	config, err := s.Preparer.Requested(ctx, apply)
 	if err != nil {
 		return nil, err
 	}
 	state := s.Cluster.State()
 	if request.GetDryRun() {
-		config = redact.WithoutGuesses(ctx, config, state.Snapshot.Config)
+		config = redact.WithoutGuesses(ctx, config, state.Snapshot.Config.Part(apply.GetOwner()))
+	}
+	if config, err = s.Preparer.Compose(ctx, state, apply, config); err != nil {
+		return nil, err
 	}
 	on := ""
 	if request.GetCanary() {
@@ -115,9 +120,6 @@ func (s *Service) beginTrial(ctx context.Context, command fsm.Command, config co
 		config = state.Renewed(config)
 		if t := state.TrialAt(time.Now()); t != nil {
 			return fsm.Result{}, state, status.Errorf(codes.FailedPrecondition, "%v: %s", fsm.ErrTrialRuns, t.Waits())
-		}
-		if err := s.Preparer.CheckBase(state, config, request.Base, request.GetDocument(), request.GetForce()); err != nil {
-			return fsm.Result{}, state, err
 		}
 		if diff.Equal(config, state.Snapshot.Config) {
 			return fsm.Result{}, state, status.Errorf(codes.FailedPrecondition, "there is nothing to try: the document changes nothing in version %d", state.Snapshot.Version)

@@ -20,6 +20,11 @@ import (
 // Changes lists the changes from one configuration to another.
 func Changes(from, to config.Config) []*pharosv1.Change { return ChangeList(diff.Changes(from, to)) }
 
+// ChangesOf is like Changes for a change by an owner, and shows nothing of other owners.
+func ChangesOf(owner string, from, to config.Config) []*pharosv1.Change {
+	return Changes(diff.SeenBy(owner, from, to))
+}
+
 // ChangeList converts a list of changes.
 func ChangeList(all []diff.Change) []*pharosv1.Change {
 	var list []*pharosv1.Change

@@ -290,3 +290,28 @@ func withMaskedCredentials(c config.Config) config.Config {
 func Narrow(from, to config.Config) (config.Config, config.Config) {
 	return withoutEqualChildren(withoutSharedObjects(from, to))
 }
+
+// SeenBy returns two configurations whose Changes are those that an owner may see of its own change: the shared listeners
+// lack the certificates that stay, since these may be another owner's.
+func SeenBy(owner string, from, to config.Config) (config.Config, config.Config) {
+	if owner == config.Platform {
+		return from, to
+	}
+	from.Listeners, to.Listeners = slices.Clone(from.Listeners), slices.Clone(to.Listeners)
+	earlier := objects.IndexesByName(from.Listeners)
+	for i := range to.Listeners {
+		is := &to.Listeners[i]
+		at, known := earlier[is.Name]
+		if !known || is.Owner == owner || is.TLS == nil || from.Listeners[at].TLS == nil {
+			continue
+		}
+		was := &from.Listeners[at]
+		without := func(t, other *config.ListenerTLS) *config.ListenerTLS {
+			own := *t
+			own.Certificates = objects.Filter(t.Certificates, func(k int) bool { return !slices.Contains(other.Certificates, t.Certificates[k]) })
+			return &own
+		}
+		was.TLS, is.TLS = without(was.TLS, is.TLS), without(is.TLS, was.TLS)
+	}
+	return from, to
+}

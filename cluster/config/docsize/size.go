@@ -24,6 +24,11 @@ func Of(doc []byte) Size {
 	return Size{Bytes: len(doc), Memory: memory, Marks: yamldoc.Marks(text)}
 }
 
+// Plus returns the size of two documents together.
+func (s Size) Plus(t Size) Size {
+	return Size{Bytes: s.Bytes + t.Bytes, Memory: s.Memory + t.Memory - memoryOfNode, Marks: s.Marks + t.Marks}
+}
+
 // Fits reports whether a document of several times this size can be applied. memory is 0 if it is unknown.
 func (s Size) Fits(times int, memory uint64) bool {
 	return times*s.Bytes <= yamldoc.MaxDocument && times*s.Marks <= yamldoc.MaxMarks && (memory == 0 || uint64(times)*s.Memory <= memory)

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/config/internal/objects"
 	"github.com/pharos-lb/pharos/cluster/config/schema"
 	"github.com/pharos-lb/pharos/cluster/config/yamldoc"
 )
@@ -91,4 +93,38 @@ func Choices(c config.Config, path string) []string {
 		return []string{"true", "false"}
 	}
 	return slices.Clone(at.field.Words)
+}
+
+// OwnerAt returns the owner of the object that a path leads into.
+func OwnerAt(c config.Config, path string) string {
+	if len(c.Owners) == 0 {
+		return config.Platform
+	}
+	list, rest, _ := strings.Cut(path, ".")
+	switch list {
+	case "certificates":
+		if one, _ := named(c.Certificates, rest); one != nil {
+			return one.Owner
+		}
+	case "pools":
+		if one, _ := named(c.Pools, rest); one != nil {
+			return one.Owner
+		}
+	case "listeners":
+		if l, rest := named(c.Listeners, rest); l != nil {
+			if route, _ := named(l.Routes, strings.TrimPrefix(rest, "routes.")); route != nil && strings.HasPrefix(rest, "routes.") {
+				return route.Owner
+			}
+			return l.Owner
+		}
+	}
+	return config.Platform
+}
+
+// named returns the object with whose name a path starts, or nil, and the rest of the path.
+func named[T any](list []T, path string) (*T, string) {
+	if at, rest := NamedBy(path, objects.Names(reflect.ValueOf(list))); at >= 0 {
+		return &list[at], rest
+	}
+	return nil, ""
 }

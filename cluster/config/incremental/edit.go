@@ -131,6 +131,13 @@ type sized struct {
 	rough  bool // It was derived from an applied document, which may leave out defaults.
 }
 
+// Size returns the size of a configuration's document. It is quick if the last call was for a similar configuration.
+func (v *Validator) Size(c config.Config) docsize.Size {
+	measured := v.measured.Load().after(c)
+	v.measured.Store(measured)
+	return measured.size
+}
+
 func measure(c config.Config) *sized {
 	return &sized{config: c, size: docsize.Of(c.Excerpt())}
 }

@@ -27,6 +27,8 @@ type Checker struct {
 	Matches []int
 	// Chain, if it is not nil, checks the format "chain", so that the caller need not parse certificates again.
 	Chain func(text string) (reason string)
+	// Extensions allows records that only add to a record of another document, and lack its required fields.
+	Extensions bool
 
 	protocol string // that of the listener that is being checked; "" if it is unknown
 	expands  bool   // the texts of the record that is being checked may have variables
@@ -66,8 +68,16 @@ func (c *Checker) Record(path string, v reflect.Value) {
 		defer func() { c.expands = false }()
 	}
 	written, certain := c.Source.certainly(path)
+	extends := false
+	if c.Extensions && v.CanAddr() {
+		e, ok := v.Addr().Interface().(extension)
+		extends = ok && e.Extends()
+	}
 	for i := range schema.Fields {
 		f := &schema.Fields[i]
+		if extends && f.Key != "name" && c.Source.Missing(diag.Join(path, f.Key)) {
+			continue
+		}
 		if c.Source == nil && !f.Required && !f.Filled && v.Field(f.Index).IsZero() {
 			continue // Most fields are absent, and need no path.
 		}

@@ -64,6 +64,8 @@ type (
 		// ImpliesVariables returns the value of that field for a document that leaves it out.
 		ImpliesVariables() bool
 	}
+	// extension is a record that may only add to another one: see Checker.Extensions.
+	extension interface{ Extends() bool }
 	// canonical is a text that has several spellings.
 	canonical interface{ SetCanonical(text, format string) }
 	// confidential is a text that a diff must not show.
