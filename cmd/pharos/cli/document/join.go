@@ -94,13 +94,15 @@ func extends(listener yamldoc.Node) bool {
 type mark struct {
 	written, source yamldoc.Position
 	file            *File
+	indexes         []int // those in its path within the file
 }
 
 // writer writes nodes in flow style, and marks each. It writes only ASCII, so a column is a byte. The writer of
 // yamldoc would turn a key without a value into another document, and has no positions.
 type writer struct {
 	text        []byte
-	line, start int // the present line, and its offset in text
+	line, start int   // the present line, and its offset in text
+	indexes     []int // of the present node
 	marks       []mark
 }
 
@@ -108,12 +110,14 @@ func (d *Document) write(sections []section) {
 	w := writer{text: d.header()}
 	w.line, w.start = 1+bytes.Count(w.text, []byte("\n")), len(w.text)
 	for _, s := range sections {
+		w.indexes = nil
 		w.key(s.file, s.Pair)
 		if origins := d.origins[s.Key]; origins == nil {
 			w.node(s.file, s.Value)
 		} else {
 			for i, item := range s.Value.Items {
 				w.newline()
+				w.indexes = []int{origins[i].index}
 				w.mark(origins[i].file, item.At)
 				w.text = append(w.text, "- "...)
 				w.node(origins[i].file, item)
@@ -136,7 +140,7 @@ func (w *writer) newline() {
 }
 
 func (w *writer) mark(f *File, at yamldoc.Position) {
-	w.marks = append(w.marks, mark{yamldoc.Position{Line: w.line, Column: len(w.text) - w.start + 1}, at, f})
+	w.marks = append(w.marks, mark{yamldoc.Position{Line: w.line, Column: len(w.text) - w.start + 1}, at, f, w.indexes})
 }
 
 func (w *writer) key(f *File, p yamldoc.Pair) {
@@ -157,13 +161,15 @@ func (w *writer) node(f *File, n yamldoc.Node) {
 		w.text = append(w.text, '}')
 	case yamldoc.List:
 		w.text = append(w.text, '[')
+		outer := slices.Clip(w.indexes)
 		for i, item := range n.Items {
+			w.indexes = append(outer, i)
 			if w.comma(i); item.Kind == yamldoc.Null {
 				item.Text = "null"
 			}
 			w.node(f, item)
 		}
-		w.text = append(w.text, ']')
+		w.text, w.indexes = append(w.text, ']'), outer
 	case yamldoc.Text:
 		w.text = append(w.text, yamldoc.FormatText(n.Text)...)
 	default:

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sort"
 	"strconv"
-	"strings"
 	"sync"
 
 	"github.com/pharos-lb/pharos/cluster/api/client"
@@ -20,7 +19,8 @@ import (
 )
 
 var (
-	elementPath  = formats.LazyRegexp(`(^|[ (])([a-z_]+)\[(\d+)\]((?:\.[\w-]+|\[\d+\])*)`)
+	index        = formats.LazyRegexp(`\[\d+\]`)
+	leadingPath  = formats.LazyRegexp(`^([a-z_]+)\[(\d+)\]`)
 	duplicateKey = formats.LazyRegexp(`already set in line \d+$`)
 )
 
@@ -55,12 +55,12 @@ func (d *Document) Locate(errs diag.FieldErrors) diag.FieldErrors {
 			return cmp.Or(cmp.Compare(d.marks[k].written.Line, e.Line), cmp.Compare(d.marks[k].written.Column, e.Column)) > 0
 		})
 		m := d.marks[max(after-1, 0)]
-		e.File, e.Line, e.Column, e.Path = m.file.name(), m.source.Line, m.source.Column, d.withLocalPaths(e.Path, m.file)
+		e.File, e.Line, e.Column, e.Path = m.file.name(), m.source.Line, m.source.Column, m.localPath(e.Path)
 		if references, has := m.file.credentials[e.Path]; has { // The message may quote any part of the value.
 			e.Message = fmt.Sprintf("is not valid with the value of %s: check a document with a similar text in its place to see why", references)
 			continue
 		}
-		e.Message = duplicateKey().ReplaceAllLiteralString(d.withLocalPaths(hider.Replace(e.Message), m.file), "already set above")
+		e.Message = duplicateKey().ReplaceAllLiteralString(hider.Replace(e.Message), "already set above")
 	}
 	if len(d.marks) > 0 && len(errs) > 0 {
 		if at := slices.IndexFunc(d.Files, func(f *File) bool { return f.name() == errs[0].File }); at >= 0 {
@@ -71,31 +71,26 @@ func (d *Document) Locate(errs diag.FieldErrors) diag.FieldErrors {
 	return errs
 }
 
-// Warnings translates warnings about Text into warnings about the files.
-func (d *Document) Warnings(warnings []string) (located []string) {
-	for _, text := range warnings {
-		located = append(located, d.withLocalPaths(text, nil))
-	}
-	return located
+// localPath returns the path of the marked field, or of a part of it, with the indexes that it has in its file.
+func (m mark) localPath(path string) string {
+	return index().ReplaceAllStringFunc(path, func(written string) string {
+		if len(m.indexes) > 0 {
+			written, m.indexes = diag.Element("", m.indexes[0]), m.indexes[1:]
+		}
+		return written
+	})
 }
 
-// withLocalPaths rewrites the paths in a text, such as pools[7].name, so that they count within their file. It names
-// that file unless it is the present one.
-func (d *Document) withLocalPaths(text string, present *File) string {
-	if len(d.Files) == 1 {
-		return text
+// Warnings adds the file to the warnings that begin with a path, and counts within that file.
+func (d *Document) Warnings(warnings []string) (located []string) {
+	for _, text := range warnings {
+		if m := leadingPath().FindStringSubmatch(text); m != nil && len(d.Files) > 1 {
+			if i, err := strconv.Atoi(m[2]); err == nil && i < len(d.origins[m[1]]) {
+				from := d.origins[m[1]][i]
+				text = from.file.name() + ": " + diag.Element(m[1], from.index) + text[len(m[0]):]
+			}
+		}
+		located = append(located, text)
 	}
-	return elementPath().ReplaceAllStringFunc(text, func(path string) string {
-		m := elementPath().FindStringSubmatch(path)
-		i, err := strconv.Atoi(m[3])
-		if err != nil || i >= len(d.origins[m[2]]) {
-			return path
-		}
-		from := d.origins[m[2]][i]
-		parts := []string{m[1] + diag.Element(m[2], from.index) + m[4]}
-		if from.file != present {
-			parts = append(parts, from.file.name())
-		}
-		return strings.Join(parts, " in ")
-	})
+	return located
 }
