@@ -45,6 +45,9 @@ var duties = []duty{
 	// These are in cmd/pharos, and run all blocks of their page.
 	{"TestTheExampleForAnsibleWorks", "api", "- hosts:"},
 	{"TestTheExamplesOfTheAPIWork", "api", ""},
+	{"TestTheFilesAndSecretsOfTheManualWork", "git", "pharos apply -f platform/"},
+	{"TestTheFilesAndSecretsOfTheManualWork", "git", "pharos check --no-secrets -f platform/"},
+	{"TestTheFilesAndSecretsOfTheManualWork", "git", "pharos secrets seal"},
 }
 
 // notRun has the commands that no test runs, each with the reason.
