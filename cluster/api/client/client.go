@@ -6,11 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
@@ -22,13 +21,16 @@ import (
 // an answer about 10,000 servers would take a dozen rounds, and a busy node lets each of them wait.
 const answerWindow = 4 << 20
 
-// Client sends calls to one node. It may be used by several goroutines at once.
+// MaxAddresses limits the addresses of a client.
+const MaxAddresses = 32
+
+// Client sends calls to a node. It may be used by several goroutines at once.
+//
+// Wherever this package takes a control address, it also takes several of one cluster, separated by commas. The client
+// then uses a node that answers and has a quorum, and moves to another one when that ends.
 type Client struct {
 	pharosv1.ControlClient // its methods return an *Error for every failure
-	address                string
-	conn                   *grpc.ClientConn
-	token                  string // API token; empty: the caller has a certificate
-	stale                  *atomic.Pointer[string]
+	nodes                  *nodes
 }
 
 // Dial returns a client for the node at a control address, host:port. The node must be a member
@@ -39,45 +41,50 @@ func Dial(identity *security.Identity, address string, timeout ConnectTimeout) (
 
 // dialAs returns a client with an identity. token is the text of the API token, if it is one.
 func dialAs(identity transport.Credentials, token, address string, timeout ConnectTimeout) (*Client, error) {
-	if err := security.ValidateAddress(address); err != nil {
-		return nil, err
+	addresses := strings.Split(address, ",")
+	if len(addresses) > MaxAddresses {
+		return nil, fmt.Errorf("there are %d addresses: at most %d are allowed", len(addresses), MaxAddresses)
 	}
-	conn, err := transport.Dial(identity, "", address, time.Duration(timeout),
-		grpc.WithStaticStreamWindowSize(answerWindow), grpc.WithStaticConnWindowSize(answerWindow),
-		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(transport.NewCodec())))
-	if err != nil {
-		return nil, err
+	c := &Client{nodes: &nodes{token: token}}
+	c.ControlClient = pharosv1.NewControlClient(c.nodes)
+	for _, address := range addresses {
+		if err := security.ValidateAddress(address); err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
+		conn, err := transport.Dial(identity, "", address, time.Duration(timeout),
+			grpc.WithStaticStreamWindowSize(answerWindow), grpc.WithStaticConnWindowSize(answerWindow),
+			grpc.WithDefaultCallOptions(grpc.ForceCodecV2(transport.NewCodec())))
+		if err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
+		c.nodes.all = append(c.nodes.all, &node{conn, address})
 	}
-	stale := new(atomic.Pointer[string])
-	return &Client{ControlClient: pharosv1.NewControlClient(explainingConn{conn, address, stale, token}), address: address, conn: conn, token: token, stale: stale}, nil
+	return c, nil
 }
 
 // Stale says why the last answer may be older than the state that the cluster has committed. It
 // is empty if the answer was up to date.
 func (c *Client) Stale() string {
-	if reason := c.stale.Load(); reason != nil {
+	if reason := c.nodes.stale.Load(); reason != nil {
 		return *reason
 	}
 	return ""
 }
 
-// Address returns the address that the client was made for.
-func (c *Client) Address() string { return c.address }
+// Address returns the address of the node that the client uses now.
+func (c *Client) Address() string { return c.nodes.last().address }
 
-// Close closes the connection.
-func (c *Client) Close() error { return c.conn.Close() }
-
-// explainingConn is a connection that turns gRPC errors into messages for users.
-type explainingConn struct {
-	grpc.ClientConnInterface
-	address string
-	stale   *atomic.Pointer[string] // see Client.Stale
-	token   string                  // API token; empty: the caller has a certificate
+// Close closes the connections.
+func (c *Client) Close() (err error) {
+	for _, n := range c.nodes.all {
+		err = errors.Join(err, n.Close())
+	}
+	return err
 }
 
 // NewStream implements grpc.ClientConnInterface. For the only stream, there is Client.Events.
-func (e explainingConn) NewStream(_ context.Context, _ *grpc.StreamDesc, method string, _ ...grpc.CallOption) (grpc.ClientStream, error) {
-	return nil, fmt.Errorf("call %s at %s: streams are not supported", method, e.address)
+func (ns *nodes) NewStream(_ context.Context, _ *grpc.StreamDesc, method string, _ ...grpc.CallOption) (grpc.ClientStream, error) {
+	return nil, fmt.Errorf("call %s at %s: streams are not supported", method, ns.last().address)
 }
 
 // A ConnectTimeout limits one attempt to connect to a node, with its TLS handshake.
@@ -89,14 +96,6 @@ const (
 	// Patient is for a caller that depends on this one attempt. An overloaded node can need seconds for a handshake.
 	Patient = ConnectTimeout(10 * time.Second)
 )
-
-// withToken adds the token of the client to a call.
-func (e explainingConn) withToken(ctx context.Context) context.Context {
-	if e.token == "" {
-		return ctx
-	}
-	return metadata.AppendToOutgoingContext(ctx, transport.AuthorizationHeader, transport.Bearer+e.token)
-}
 
 // DialDir returns a client that uses the operator's certificate in dir or, if there is none,
 // the identity of the node there. It does not connect yet.
@@ -132,7 +131,16 @@ func AuthorityAt(ctx context.Context, token, address string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return t.Authority(ctx, address)
+	c, err := dialAs(t, t.Text(), address, Patient)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = c.Close() }()
+	chosen, unreached := c.nodes.choose(ctx, stagger)
+	if unreached != nil {
+		return nil, unreached
+	}
+	return t.Authority(ctx, chosen.address)
 }
 
 // Authority returns the certificate of the cluster's CA, in PEM, from the operator's certificate in
@@ -164,7 +172,7 @@ func ShareOperator(ctx context.Context, dir, address string) error {
 		return err
 	}
 	defer func() { _ = client.Close() }()
-	_, err = pharosv1.NewPeerClient(client.conn).ShareCertificates(ctx, &pharosv1.ShareCertificatesRequest{})
+	_, err = pharosv1.NewPeerClient(client.nodes.last()).ShareCertificates(ctx, &pharosv1.ShareCertificatesRequest{})
 	if err != nil && identity.Trust() != nil {
 		return fmt.Errorf("put the certificate on the cluster's record: %s", status.Convert(err).Message())
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/api/transport"
 	"github.com/pharos-lb/pharos/cluster/config/diag"
+	"github.com/pharos-lb/pharos/cluster/security"
 )
 
 const (
@@ -34,15 +35,28 @@ func againFrom(ctx context.Context, header metadata.MD) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, transport.SinceHeader, since)
 }
 
+type noticeKey struct{}
+
+// WithNotice returns a context with which a client calls notice before each call that needs more than the role view.
+func WithNotice(ctx context.Context, notice func()) context.Context {
+	return context.WithValue(ctx, noticeKey{}, notice)
+}
+
 // Invoke implements grpc.ClientConnInterface. If the connection is lost before a change is
-// answered, Invoke repeats the call until the node answers, provided that this does no harm.
-func (e explainingConn) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
+// answered, Invoke repeats the call until a node answers, provided that this does no harm.
+func (ns *nodes) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
+	c := calls.Of(method)
+	if len(ns.all) > 1 && (method == pharosv1.Control_Drain_FullMethodName || method == pharosv1.Control_Undrain_FullMethodName) {
+		return &Error{Code: codes.InvalidArgument, Message: c.Name + " acts on the node that gets the call, so it needs a client with one address"}
+	}
+	if notice, ok := ctx.Value(noticeKey{}).(func()); ok && c.RoleFor(args) > security.View {
+		notice()
+	}
 	var header metadata.MD
-	err := e.once(ctx, method, args, reply, append(slices.Clip(opts), grpc.Header(&header)))
+	err := ns.anywhere(ctx, method, args, reply, append(slices.Clip(opts), grpc.Header(&header)))
 	if err == nil {
 		return nil
 	}
-	c := calls.Of(method)
 	if !c.Repeatable(args) || !err.Uncertain || err.Code != codes.Unavailable {
 		return err
 	}
@@ -58,7 +72,7 @@ func (e explainingConn) Invoke(ctx context.Context, method string, args, reply a
 		case <-ctx.Done():
 			return err
 		}
-		second := e.once(ctx, method, args, reply, opts)
+		second := ns.anywhere(ctx, method, args, reply, opts)
 		switch {
 		case second == nil, c.Done != codes.OK && second.Code == c.Done:
 			return nil
@@ -72,19 +86,55 @@ func (e explainingConn) Invoke(ctx context.Context, method string, args, reply a
 	}
 }
 
-// once makes one call.
-func (e explainingConn) once(ctx context.Context, method string, args, reply any, opts []grpc.CallOption) *Error {
-	ctx = e.withToken(ctx)
-	var sent peer.Peer // stays empty if nothing can have been sent
-	var trailer metadata.MD
-	err := e.ClientConnInterface.Invoke(ctx, method, args, reply, append(slices.Clip(opts), grpc.Peer(&sent), grpc.Trailer(&trailer))...)
-	reason := strings.Join(slices.Compact(trailer.Get(transport.StaleTrailer)), "; ") // A change adds one before and one after it.
-	e.stale.Store(&reason)
-	explained := explain(err, e.address)
-	if c := calls.Of(method); c.Changes(args) && err != nil && sent.Addr != nil {
-		explained.doubt(err, e.address, c.Advice)
+// anywhere makes a call. It turns to another node only if the call has certainly changed nothing.
+func (ns *nodes) anywhere(ctx context.Context, method string, args, reply any, opts []grpc.CallOption) (err *Error) {
+	c := calls.Of(method)
+	reads := c.RoleFor(args) == security.View
+	var tried []*node
+	for {
+		// A change is sent only to a node that has just answered, because silence would leave its outcome unknown.
+		n := probed{node: ns.current.Load()}
+		if n.node == nil || !reads || len(tried) > 0 {
+			var unreached *Error
+			switch n, unreached = ns.choose(ctx, stagger); {
+			case unreached != nil && len(tried) == 0:
+				return unreached
+			case unreached != nil, slices.Contains(tried, n.node), len(tried) > 0 && err == nil && !n.healthy():
+				return err
+			}
+		}
+		tried = append(tried, n.node)
+		var sent, stale bool
+		sent, stale, err = ns.once(ctx, n.node, method, args, reply, opts)
+		unavailable := err != nil && (err.Code == codes.Unavailable || err.Code == codes.Aborted)
+		harmless := reads || !sent || unavailable && c.Changes(args) && !err.Uncertain
+		if !harmless || !unavailable && (!stale || n.stale) || ctx.Err() != nil {
+			return err
+		}
 	}
-	return explained
+}
+
+// once makes one call to one node.
+func (ns *nodes) once(ctx context.Context, n *node, method string, args, reply any, opts []grpc.CallOption) (sent, stale bool, _ *Error) {
+	var to peer.Peer // stays empty if nothing can have been sent
+	var trailer metadata.MD
+	call := func(ctx context.Context) error {
+		return n.Invoke(ns.withToken(ctx), method, args, reply, append(slices.Clip(opts), grpc.Peer(&to), grpc.Trailer(&trailer))...)
+	}
+	var err error
+	c := calls.Of(method)
+	if c.RoleFor(args) == security.View || c.Once && c.Repeatable(args) {
+		err = ns.watched(ctx, n, call)
+	} else { // The node may only be slow, and no other could finish this change in its place.
+		err = call(ctx)
+	}
+	reason := strings.Join(slices.Compact(trailer.Get(transport.StaleTrailer)), "; ") // A change adds one before and one after it.
+	ns.stale.Store(&reason)
+	explained := explain(err, n.address)
+	if c.Changes(args) && err != nil && to.Addr != nil {
+		explained.doubt(err, n.address, c.Advice)
+	}
+	return to.Addr != nil, reason != "", explained
 }
 
 // doubt adds to the error of a change that its outcome is unknown, if this is so.

@@ -24,7 +24,7 @@ func (c *Client) ConfigWith(ctx context.Context, version *uint64, kind, name str
 	}
 	snapshot := config.Snapshot{Version: answer.GetVersion()}
 	if err := snapshot.Config.UnmarshalJSON(answer.GetConfigJson()); err != nil {
-		return config.Snapshot{}, fmt.Errorf("read the configuration from the node at %s: %w", c.address, err)
+		return config.Snapshot{}, fmt.Errorf("read the configuration from the node at %s: %w", c.Address(), err)
 	}
 	return snapshot, nil
 }
@@ -67,20 +67,28 @@ func AnnouncementsOf(n *pharosv1.NodeRoutingResponse) []*pharosv1.Announcement {
 func (c *Client) Events(ctx context.Context, after *uint64, kinds []string, begun func(), each func(*pharosv1.Event) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	proven := explainingConn{token: c.token}.withToken(ctx)
-	stream, err := pharosv1.NewControlClient(c.conn).Watch(proven, &pharosv1.WatchRequest{AfterRevision: after, Kinds: kinds})
-	if err == nil {
-		if header, _ := stream.Header(); header != nil {
-			begun()
-		}
+	n, unreached := c.nodes.choose(ctx, stagger)
+	if unreached != nil {
+		return unreached
 	}
-	for err == nil {
-		var event *pharosv1.Event
-		if event, err = stream.Recv(); err == nil {
-			if err := each(event); err != nil {
-				return err
+	var refused error // by each
+	err := c.nodes.watched(ctx, n.node, func(ctx context.Context) error {
+		stream, err := pharosv1.NewControlClient(n.node).Watch(c.nodes.withToken(ctx), &pharosv1.WatchRequest{AfterRevision: after, Kinds: kinds})
+		if err == nil {
+			if header, _ := stream.Header(); header != nil {
+				begun()
 			}
 		}
+		for err == nil && refused == nil {
+			var event *pharosv1.Event
+			if event, err = stream.Recv(); err == nil {
+				refused = each(event)
+			}
+		}
+		return err
+	})
+	if refused != nil {
+		return refused
 	}
-	return explain(err, c.address)
+	return explain(err, n.address)
 }
