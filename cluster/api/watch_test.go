@@ -203,7 +203,7 @@ func TestWatchByCommand(t *testing.T) {
 	mustApply(t, client, apply(weighted(3)))
 	enough := fmt.Errorf("enough")
 	var versions []uint64
-	err := client.Events(t.Context(), new(uint64(0)), nil, func() {}, func(e *pharosv1.Event) error {
+	err := client.Events(t.Context(), new(uint64(0)), nil, func(*uint64) {}, func(e *pharosv1.Event) error {
 		if versions = append(versions, e.GetVersion()); len(versions) == 2 {
 			return enough
 		}
@@ -216,7 +216,7 @@ func TestWatchByCommand(t *testing.T) {
 	ended := make(chan error, 1)
 	begun := make(chan struct{})
 	go func() {
-		ended <- client.Events(t.Context(), new(uint64(1)), nil, func() {}, func(*pharosv1.Event) error { close(begun); return nil })
+		ended <- client.Events(t.Context(), new(uint64(1)), nil, func(*uint64) {}, func(*pharosv1.Event) error { close(begun); return nil })
 	}()
 	<-begun
 	h.members["n1"].stop()

@@ -1,8 +1,8 @@
 // Command pharos is the whole product in one binary: the node, and the command line to
 // create, configure and monitor a cluster of nodes.
 //
-// Exit codes: 0 done; 1 refused or failed; 2 wrong usage; 3 a drill was invalid; 4 it is
-// unknown whether a requested change was made.
+// Exit codes: 0 done; 1 refused or failed; 2 wrong usage; 3 a drill was invalid, or
+// "diff --exit-code" could not compare; 4 it is unknown whether a requested change was made.
 package main
 
 import (
@@ -14,6 +14,7 @@ import (
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/clustercmd"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/configcmd"
+	"github.com/pharos-lb/pharos/cmd/pharos/cli/contextcmd"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/doccmd"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/drillcmd"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/importcmd"
@@ -37,6 +38,6 @@ func main() {
 func newRoot() *cobra.Command {
 	return cli.NewRoot(version,
 		clustercmd.Commands, configcmd.Commands, servercmd.Commands, statuscmd.Commands, trafficcmd.Commands,
-		securitycmd.Commands, importcmd.Commands, drillcmd.Commands, labcmd.Commands, doccmd.Commands,
+		securitycmd.Commands, contextcmd.Commands, importcmd.Commands, drillcmd.Commands, labcmd.Commands, doccmd.Commands,
 	)
 }

@@ -3,8 +3,11 @@ package client
 import (
 	"context"
 	"fmt"
+	"strconv"
+	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/transport"
 	"github.com/pharos-lb/pharos/cluster/config"
 )
 
@@ -63,8 +66,8 @@ func AnnouncementsOf(n *pharosv1.NodeRoutingResponse) []*pharosv1.Announcement {
 
 // Events calls begun when the node has accepted the call, and each for each event, until the
 // connection is lost or each returns an error. after is the revision of the last event that the
-// caller has; nil stands for now.
-func (c *Client) Events(ctx context.Context, after *uint64, kinds []string, begun func(), each func(*pharosv1.Event) error) error {
+// caller has; nil stands for now. begun gets the value with which a later call misses no change, also at another node.
+func (c *Client) Events(ctx context.Context, after *uint64, kinds []string, begun func(after *uint64), each func(*pharosv1.Event) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	n, unreached := c.nodes.choose(ctx, stagger)
@@ -76,7 +79,10 @@ func (c *Client) Events(ctx context.Context, after *uint64, kinds []string, begu
 		stream, err := pharosv1.NewControlClient(n.node).Watch(c.nodes.withToken(ctx), &pharosv1.WatchRequest{AfterRevision: after, Kinds: kinds})
 		if err == nil {
 			if header, _ := stream.Header(); header != nil {
-				begun()
+				if since, err := strconv.ParseUint(strings.Join(header.Get(transport.SinceHeader), ""), 10, 64); err == nil {
+					after = &since
+				}
+				begun(after)
 			}
 		}
 		for err == nil && refused == nil {

@@ -5,10 +5,12 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
 	"sync"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/pharos-lb/pharos/cluster/api/access"
@@ -17,6 +19,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/listing"
 	"github.com/pharos-lb/pharos/cluster/api/peers"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/transport"
 )
 
 // Service implements Watch.
@@ -181,7 +184,7 @@ func (s *Service) Watch(request *pharosv1.WatchRequest, stream grpc.ServerStream
 	revision, version := *cmp.Or(request.AfterRevision, &state.Revision), state.Snapshot.Version
 	state = s.Cluster.State()
 	// The caller may have to wait long for the first event, but knows now that it will come.
-	if err := stream.SendHeader(nil); err != nil {
+	if err := stream.SendHeader(metadata.Pairs(transport.SinceHeader, strconv.FormatUint(revision, 10))); err != nil {
 		return err
 	}
 	send := func(e *pharosv1.Event) error {

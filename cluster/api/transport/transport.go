@@ -41,7 +41,8 @@ const StaleTrailer = "pharos-stale"
 
 const (
 	// SinceHeader is the header in which a node tells the client, before it begins with a change,
-	// which version the cluster has. The client sends it back if it has to repeat the call.
+	// which version the cluster has. The client sends it back if it has to repeat the call. For Watch, it has
+	// the revision after which the events start.
 	SinceHeader = "pharos-since"
 	// SinceUnknown is the value that a client sends back if it has not got the header.
 	SinceUnknown = "unknown"

@@ -11,6 +11,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/client"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cmd/pharos/cli/contexts"
 )
 
 // completeTimeout limits how long a shell waits for names, since a person is typing.
@@ -51,11 +52,20 @@ func (o *Options) CompleteFlags(commands ...*cobra.Command) []*cobra.Command {
 // node does not answer: the command itself then reports the error.
 func (o *Options) Complete(cmd *cobra.Command, of Names, there []string) (found []string, _ cobra.ShellCompDirective) {
 	o.Timeout = min(o.Timeout, completeTimeout)
+	if o.aim(cmd) != nil { // Only now are the flags parsed.
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
 	_ = o.Ask(cmd, 0, func(ctx context.Context, client *client.Client) (err error) {
 		found, err = of(ctx, client)
 		return err
 	})
 	return slices.DeleteFunc(found, func(name string) bool { return slices.Contains(there, name) }), cobra.ShellCompDirectiveNoFileComp
+}
+
+// CompleteContext completes the name of a context.
+func CompleteContext(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+	file, _ := contexts.Load() // The command itself reports the error.
+	return file.Names(), cobra.ShellCompDirectiveNoFileComp
 }
 
 // NodeNames returns the names of the members.

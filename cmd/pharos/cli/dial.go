@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -59,6 +60,7 @@ func (o *Options) AskAt(cmd *cobra.Command, address string, allowance time.Durat
 	defer func() { _ = client.Close() }()
 	ctx, cancel := context.WithTimeout(cmd.Context(), o.Timeout+allowance)
 	defer cancel()
+	ctx = o.announcing(ctx, cmd)
 	o.stale = client.Stale
 	defer func() {
 		if reason := client.Stale(); reason != "" {
@@ -68,6 +70,23 @@ func (o *Options) AskAt(cmd *cobra.Command, address string, allowance time.Durat
 	return question(ctx, client)
 }
 
+// announcing returns a context in which the first change says which cluster it goes to.
+func (o *Options) announcing(ctx context.Context, cmd *cobra.Command) context.Context {
+	return client.WithNotice(ctx, sync.OnceFunc(func() {
+		if o.notice != "" {
+			fmt.Fprintf(cmd.ErrOrStderr(), "pharos: %s\n", o.notice)
+		}
+	}))
+}
+
+// Stale says why the last answer may be out of date. It is empty if it is not.
+func (o *Options) Stale() string {
+	if o.stale == nil {
+		return ""
+	}
+	return o.stale()
+}
+
 // Dial returns a client that uses the token that the user has named, or the identity in the data
 // directory.
 func (o *Options) Dial(address string) (*client.Client, error) {
@@ -75,16 +94,24 @@ func (o *Options) Dial(address string) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	return DialWith(token, o.Dir, address)
+}
+
+// DialWith returns a client that uses a token or, if that is empty, the identity in a directory.
+func DialWith(token, dir, address string) (*client.Client, error) {
 	if token == "" {
-		return client.DialDir(o.Dir, address, client.Patient)
+		return client.DialDir(dir, address, client.Patient)
 	}
 	return client.DialToken(token, address, client.Patient)
 }
 
 // Token returns the token for the API that the user has named. It is empty if there is none.
 func (o *Options) Token() (string, error) {
+	if o.fromContext || o.err != nil {
+		return o.token, o.err
+	}
 	if o.tokenFile == "" {
-		return os.Getenv("PHAROS_TOKEN"), nil
+		return os.Getenv(tokenVariable), nil
 	}
 	text, err := boundedfile.ReadFile(o.tokenFile, boundedfile.Small)
 	if err == nil && len(bytes.TrimSpace(text)) == 0 {
@@ -106,7 +133,7 @@ func Advise(err error) error {
 func (o *Options) withStale(object []byte) []byte {
 	whole := bytes.TrimRight(object, "\n")
 	fields, ok := bytes.CutSuffix(whole, []byte("\n}"))
-	if o.stale == nil || o.stale() == "" || !ok || !bytes.HasPrefix(whole, []byte("{")) {
+	if o.Stale() == "" || !ok || !bytes.HasPrefix(whole, []byte("{")) {
 		return object
 	}
 	reason, _ := json.Marshal(o.stale()) // text

@@ -16,6 +16,7 @@ import (
 const (
 	ExitFailed    = 1
 	ExitUsage     = 2
+	ExitNoResult  = 3 // It is for commands whose 1 is a result, such as "diff --exit-code".
 	ExitUncertain = 4 // It is unknown whether the change was made.
 )
 

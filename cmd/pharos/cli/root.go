@@ -6,6 +6,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -46,11 +47,13 @@ configuration key, or searches the manual.`,
 	groupCommands(root)
 	root.CompletionOptions.HiddenDefaultCmd = true
 
-	dir := cmp.Or(os.Getenv("PHAROS_DIR"), DefaultDir)
+	dir := cmp.Or(os.Getenv(dirVariable), DefaultDir)
 	flags := root.PersistentFlags()
 	flags.StringVar(&o.Dir, "dir", dir, "data directory of this machine's node (environment: PHAROS_DIR)")
 	flags.Lookup("dir").DefValue = DefaultDir // help must not depend on the environment
-	flags.StringVar(&o.Address, "address", "", "control address of the node to ask, HOST or HOST:PORT (default: this machine's node)")
+	flags.StringVar(&o.Address, "address", "", "nodes to ask, HOST or HOST:PORT, separated by commas (environment: PHAROS_ADDRESSES; default: this machine's node)")
+	flags.StringVar(&o.context, "context", "", "named cluster to ask: see \"pharos context\" (environment: PHAROS_CONTEXT)")
+	_ = root.RegisterFlagCompletionFunc("context", CompleteContext) // It fails only if the flag has a function already.
 	flags.StringVar(&o.tokenFile, "token-file", "", "file with an API token to use instead of the credentials in --dir (or put the token in PHAROS_TOKEN)")
 	flags.StringVarP(&o.Output, "output", "o", FormatTable, "table, wide (with every column), json or yaml")
 	flags.DurationVar(&o.Timeout, "timeout", 30*time.Second, "how long to wait for an answer")
@@ -58,7 +61,7 @@ configuration key, or searches the manual.`,
 		if o.Timeout <= 0 {
 			return Usage(cmd, "--timeout %v: must be more than 0", o.Timeout)
 		}
-		return validFormat(cmd, o.Output)
+		return cmp.Or(validFormat(cmd, o.Output), o.aim(cmd))
 	}
 
 	for _, family := range families {
@@ -121,25 +124,32 @@ const DefaultDir = "/var/lib/pharos"
 // Options holds the flags that all commands share.
 type Options struct {
 	Dir       string        // data directory of the node on this machine
-	Address   string        // control address of the node to ask; empty: the node on this machine
+	Address   string        // control addresses of the nodes to ask, separated by commas; empty: the node on this machine
 	tokenFile string        // file with a token for the API; empty: PHAROS_TOKEN may have one
 	Output    string        // table, json or yaml
 	Timeout   time.Duration // time limit of one call to a node
 	// stale returns why the last answer may be out of date: see api.Client.Stale. It is nil until there is an answer.
 	stale func() string
+
+	context string // the flag
+	target
 }
 
-// ControlAddress returns the control address of the node to ask: the one that was given, or
+// ControlAddress returns the control addresses of the nodes to ask, separated by commas: those that were given, or
 // that of the node on this machine.
 func (o *Options) ControlAddress() (string, error) {
+	if o.err != nil {
+		return "", o.err
+	}
 	if o.Address != "" {
-		return WithPort(o.Address), nil
+		all, err := Addresses(o.Address)
+		return strings.Join(all, ","), err
 	}
 	c, err := nodefile.Load(o.Dir)
-	if err != nil {
-		return "", err
+	if err != nil && o.notice != "" {
+		return "", fmt.Errorf("%w (%s)", err, o.notice)
 	}
-	return c.Address, nil
+	return c.Address, err
 }
 
 // WithPort adds the default control port to an address without one.

@@ -34,8 +34,9 @@ func newDiffCommand(o *cli.Options) *cobra.Command {
   VERSION VERSION  compare two versions
 
 Nothing changes. The exit code is 0 whether there are differences or not; with
---exit-code it is 1 if there are. An operator with the role view may do this too, but is
-not told whether a password or another credential differs.
+--exit-code it is 1 if there are, and 3 if the document is invalid or the comparison
+fails. An operator with the role view may do this too, but is not told whether a
+password or another credential differs.
 
 With --requests, it shows which requests from the last hour the document or version
 would route differently: to another route's pool, to another path, or to a direct
@@ -81,9 +82,30 @@ on them.`,
 		},
 	}
 	from.add(cmd)
-	cmd.Flags().BoolVar(&exitCode, "exit-code", false, "exit with 1 if there are differences")
+	cmd.Flags().BoolVar(&exitCode, "exit-code", false, "exit with 1 if there are differences, and with 3 for an invalid document or another failure")
 	cmd.Flags().BoolVar(&requests, "requests", false, "show which requests from the last hour would be routed differently; -f before FILE is optional")
+	compare := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		err := compare(cmd, args)
+		if exitCode {
+			return diffOutcome(err, o.Stale())
+		}
+		return err
+	}
 	return cmd
+}
+
+// diffOutcome keeps the exit codes 0 and 1 for comparisons that have succeeded. stale is why the node may be behind.
+func diffOutcome(err error, stale string) error {
+	_, coded := errors.AsType[*cli.ExitError](err)
+	compared := err == nil || errors.Is(err, errDiffers)
+	switch {
+	case compared && stale != "":
+		err = errors.New("the node may not have the current configuration, so the result is unknown: ask a node that has a quorum")
+	case compared, coded:
+		return err
+	}
+	return &cli.ExitError{Code: cli.ExitNoResult, Err: err}
 }
 
 // compareVersions returns a function that compares the versions that the arguments name. One alone is

@@ -73,7 +73,7 @@ func watch(o *cli.Options, cmd *cobra.Command, after *uint64, kinds []string) er
 	defer func() { _ = c.Close() }()
 	met, told := false, false
 	for {
-		err := c.Events(cmd.Context(), after, kinds, func() { met, told = true, false }, func(e *pharosv1.Event) error {
+		err := c.Events(cmd.Context(), after, kinds, func(from *uint64) { met, told, after = true, false, from }, func(e *pharosv1.Event) error {
 			if revision := e.GetRevision(); after == nil || revision > *after {
 				after = &revision
 			}
