@@ -70,18 +70,14 @@ func (id *Identity) SealForGit(owner, plain string) string {
 	return gitPrefix + base64.StdEncoding.EncodeToString(aead.Seal(nonce, nonce, []byte(plain), additional("git "+owner, "")))
 }
 
-// GitOpener returns an opener for the documents of an owner. It opens what OpenSecret opens, and also the owner's
-// values from SealForGit, for any purpose.
-func (id *Identity) GitOpener(s fsm.State, owner string) credential.Opener {
+// GitOpener returns a function that decrypts what SealForGit has encrypted for an owner. Its errors are for operators.
+func (id *Identity) GitOpener(s fsm.State, owner string) func(sealed string) (string, error) {
 	keys := sync.OnceValues(func() ([]string, error) {
 		kept, err := id.keptGitKeys(s)
 		return append(kept, id.gitKey()), err
 	})
-	return func(purpose, sealed string) (string, error) {
-		if !IsGitValue(sealed) {
-			return id.OpenSecret(purpose, sealed)
-		}
-		box, _ := base64.StdEncoding.DecodeString(strings.TrimSpace(sealed[len(gitPrefix):])) // No key opens a part.
+	return func(sealed string) (string, error) {
+		box, _ := base64.StdEncoding.DecodeString(strings.TrimSpace(strings.TrimPrefix(sealed, gitPrefix))) // No key opens a part.
 		all, err := keys()
 		for _, key := range all {
 			if aead, err := newAEAD([]byte(key)); err == nil && len(box) > aead.NonceSize() {

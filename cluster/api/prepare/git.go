@@ -3,7 +3,6 @@ package prepare
 import (
 	"context"
 
-	"github.com/pharos-lb/pharos/cluster/api/apierr"
 	"github.com/pharos-lb/pharos/cluster/api/redact"
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/config/credential"
@@ -15,11 +14,17 @@ import (
 // package: the state has each secret sealed for its purpose, with the present cluster key.
 type gitValues struct {
 	identity *security.Identity
-	open     credential.Opener // opens all sealed secrets of the document
+	open     func(value string) (string, error)
 }
 
-func (p *Preparer) gitValuesOf(owner string) gitValues {
-	return gitValues{p.Identity, p.Identity.GitOpener(p.Cluster.State(), owner)}
+// or returns an opener for these values, which leaves all other sealed secrets to another one.
+func (g gitValues) or(other credential.Opener) credential.Opener {
+	return func(purpose, sealed string) (string, error) {
+		if security.IsGitValue(sealed) {
+			return g.open(sealed)
+		}
+		return other(purpose, sealed)
+	}
 }
 
 // resealed returns a configuration in which these values are sealed in the usual way.
@@ -28,7 +33,7 @@ func (g gitValues) resealed(c config.Config) (config.Config, error) {
 		if !security.IsGitValue(secret) {
 			return secret, nil
 		}
-		text, err := g.open(purpose, secret)
+		text, err := g.open(secret)
 		return g.identity.SealSecret(purpose, text), err
 	})
 }
@@ -47,9 +52,8 @@ func (g gitValues) refusals(all []config.Refusals) (wrapped []config.Refusals) {
 	return wrapped
 }
 
-// replace returns a parsed configuration without these values. The parser may have skipped their checks, if it
-// remembers them from another owner's document. It returns gRPC statuses as errors.
-func (g gitValues) replace(ctx context.Context, file string, c config.Config) (config.Config, error) {
+// replace returns a parsed configuration without these values.
+func (g gitValues) replace(ctx context.Context, c config.Config) (config.Config, error) {
 	if !redact.SeesSecrets(ctx) {
 		// Any secret of a repository could be put into a condition, and a comparison of requests would then test guesses.
 		c = c.MapCredentials(func(one credential.Credential) string {
@@ -60,9 +64,5 @@ func (g gitValues) replace(ctx context.Context, file string, c config.Config) (c
 			return g.identity.SealSecret(credential.Purpose, standIn)
 		})
 	}
-	c, err := g.resealed(c)
-	if err != nil {
-		return config.Config{}, apierr.Invalid(diag.FieldErrors{{File: file, Message: err.Error()}})
-	}
-	return c, nil
+	return g.resealed(c)
 }

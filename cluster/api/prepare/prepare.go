@@ -95,13 +95,17 @@ func (p *Preparer) parse(ctx context.Context, owner, file string, document []byt
 		p.expect(size.Memory * heapShare / 100)
 	}
 	state := p.Cluster.State()
+	git := gitValues{p.Identity, p.Identity.GitOpener(state, owner)}
 	var cfg config.Config
 	var err error
 	if owner == config.Platform {
 		p.parser.Share(state.Snapshot.Config.Part(owner))
-		cfg, err = p.parser.Parse(p.Identity.OpenSecret, file, document, p.refusalsOfDocuments()...)
+		cfg, err = p.parser.Parse(git.or(p.Identity.OpenSecret), file, document, git.refusals(p.refusalsOfDocuments())...)
 	} else {
-		cfg, err = config.ParsePart(p.openerFor(state, owner), file, document, state.Snapshot.Config)
+		cfg, err = config.ParsePart(git.or(p.openerFor(state, owner)), file, document, state.Snapshot.Config)
+	}
+	if err == nil {
+		cfg, err = git.replace(ctx, cfg)
 	}
 	switch fieldErrs, invalid := errors.AsType[diag.FieldErrors](err); {
 	case invalid:

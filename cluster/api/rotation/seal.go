@@ -13,7 +13,6 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/apierr"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
-	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/config/credential"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
@@ -31,8 +30,6 @@ func (s *Service) Seal(ctx context.Context, request *pharosv1.SealRequest) (*pha
 		return nil, status.Errorf(codes.InvalidArgument, "the value has %d bytes: it must have 1 to %d", len(value), maxSealed)
 	case strings.HasPrefix(value, credential.SealedPrefix):
 		return nil, status.Error(codes.InvalidArgument, "the value is sealed already: give the secret in clear text")
-	case owner != config.Platform && state.Snapshot.Config.Grant(owner) == nil:
-		return nil, status.Errorf(codes.NotFound, "there is no owner %q: the platform's document must list it under owners first", owner)
 	case rotates || state.Rekeying(): // The value would be sealed with the very key that may have leaked.
 		return nil, status.Error(codes.FailedPrecondition, `the cluster is replacing its key for secrets: try again when "pharos status" shows no warning about it`)
 	}
