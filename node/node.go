@@ -41,6 +41,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/localfile"
 	"github.com/pharos-lb/pharos/proxy/loop/choice"
 	"github.com/pharos-lb/pharos/proxy/observe/accesslog"
+	"github.com/pharos-lb/pharos/proxy/observe/recent"
 	"github.com/pharos-lb/pharos/proxy/step/trace"
 	"github.com/pharos-lb/pharos/proxy/tls/pairs"
 	"github.com/pharos-lb/pharos/proxy/xdp/forward"
@@ -75,7 +76,7 @@ type Node struct {
 	speaker      *bgp.Speaker
 	addrs        *addr.Manager
 	ports        *portfilter.Filter
-	access       *accesslog.Log // nil: there is no access log
+	access       *accesslog.Log
 	proxy        *proxy.Proxy
 	mandates     *mandate.Enforcer
 	copies       *pairs.Copies // This keeps copies of the certificates that come from files.
@@ -186,6 +187,7 @@ func (n *Node) newDataPlane() (err error) {
 	} else if err != nil {
 		return err
 	}
+	n.access.Recent = recent.New(recent.SizeFor(n.memory))
 	n.copies = &pairs.Copies{Dir: filepath.Join(n.opts.Dir, "certificates"), Sealer: n.identity}
 	options := proxy.Options{
 		Logger: n.logger, Node: n.config.Name, Engine: choice.Kind(n.config.Engine), AccessLog: n.access,

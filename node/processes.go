@@ -46,8 +46,11 @@ const retiredPoll = 200 * time.Millisecond
 // followRetired makes the proxy count the work of the processes that this one has replaced, until they have ended.
 func (n *Node) followRetired(ctx context.Context) error {
 	for settled := false; ; {
-		began := time.Now()
+		began, had := time.Now(), len(n.reconciler.Retired().Processes()) > 0
 		n.proxy.SetElsewhere(n.reconciler.RetiredWork().Servers)
+		if had {
+			n.access.Recent.Miss()
+		}
 		if len(n.reconciler.Retired().Processes()) == 0 {
 			return nil
 		}

@@ -247,6 +247,7 @@ type fakeNode struct {
 	routing    *pharosv1.NodeRoutingResponse
 	drains     []time.Duration
 	undrains   int
+	served     []int // see serves
 	purges     []*pharosv1.PurgeCacheRequest
 	asked      func()                            // runs when its status is asked for
 	awaiting   func()                            // runs when it is asked to wait for a revision

@@ -177,3 +177,28 @@ func checkLogText(c *Checker, path, s string) {
 		}
 	}
 }
+
+// Shows reports whether a line has one of these fields or variables. A header is named as in header.user-agent.
+func (a AccessLog) Shows(names ...variable.Name) bool {
+	texts := []string{a.Line()}
+	if a.Line() == "" {
+		if slices.ContainsFunc(a.Chosen(a.usual()), func(field string) bool { return slices.Contains(names, variable.Name(field)) }) {
+			return true
+		}
+		texts = slices.Collect(maps.Values(a.Add))
+	}
+	for _, text := range texts {
+		pieces, _ := ParseLogText(text) // It has been validated.
+		for _, p := range pieces {
+			if slices.Contains(names, p.Variable) || p.Variable == variable.Header && slices.Contains(names, variable.Name("header."+strings.ToLower(p.Name))) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// ShowsClient reports whether a line has the client's address.
+func (a AccessLog) ShowsClient() bool {
+	return a.Shows(variable.Name(LogClient), variable.ClientAddress)
+}

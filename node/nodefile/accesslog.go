@@ -117,17 +117,14 @@ var facilities = []string{
 	"local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7",
 }
 
-// OpenAccessLog opens the access log as the node file says. It returns nil if the log is
-// switched off. If the file cannot be opened, it returns the error and a log that has everything else.
+// OpenAccessLog opens the access log as the node file says. If it is switched off, the log has
+// no sinks. If the file cannot be opened, it returns the error and a log that has everything else.
 func OpenAccessLog(dir string, c Config) (l *accesslog.Log, err error) {
 	path := c.logPath(dir)
 	if path != "" {
 		if l, err = accesslog.Open(path, c.logLimits()); err != nil {
 			err = fmt.Errorf("%w: fix that, or set access_log in the node file to another file, or to %q for no log", err, Off)
 		}
-	}
-	if l == nil && c.AccessLogSyslog == nil && !c.AccessLogJournald {
-		return nil, err
 	}
 	if l == nil {
 		l, _ = accesslog.Open("", accesslog.Limits{}) // fails with files only

@@ -25,6 +25,7 @@ func lineOf(a *config.AccessLog) (line logLine) {
 	}
 	if text := a.Line(); text != "" {
 		line.format = accesslog.Template(line.pieces(text))
+		line.format.Omits = omitted(a)
 		return line
 	}
 	if len(a.Fields) == 0 && len(a.Add) == 0 {
@@ -38,7 +39,25 @@ func lineOf(a *config.AccessLog) (line logLine) {
 		fields = append(fields, accesslog.Field{Name: name, Text: line.pieces(a.Add[name])})
 	}
 	line.format = accesslog.Object(fields)
+	line.format.Omits = omitted(a)
 	return line
+}
+
+// omitted returns the personal data that the lines do not have.
+func omitted(a *config.AccessLog) (all accesslog.Personal) {
+	for part, shown := range map[accesslog.Personal]bool{
+		accesslog.OfClient: a.ShowsClient(),
+		accesslog.OfUser:   a.Shows("user"),
+		accesslog.OfHost:   a.Shows(variable.Host, "header.host"),
+		accesslog.OfPath:   a.Shows("request", variable.Target, variable.Path, variable.NormalizedPath, variable.DecodedPath),
+		accesslog.OfQuery:  a.Shows("request", variable.Target, variable.Query),
+		accesslog.OfAgent:  a.Shows("agent", "header.user-agent"),
+	} {
+		if !shown {
+			all |= part
+		}
+	}
+	return all
 }
 
 // logValue returns the access log value for a field name, which has already been validated.

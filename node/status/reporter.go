@@ -49,7 +49,7 @@ type Reporter struct {
 	Steering   *steer.Steering
 	Names      discovery.Source
 	Started    time.Time
-	AccessLog  *accesslog.Log // nil: there is none
+	AccessLog  *accesslog.Log
 	Denylist   *denylist.Enforcer
 	Traces     *otlp.Exporter
 	Leases     *agent.Agent

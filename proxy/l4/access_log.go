@@ -21,7 +21,7 @@ func (r *relay) record(why reason) {
 		At: time.Now(), Listener: r.l.Name, Client: r.source, Proxied: r.proxied, Protocol: "tcp",
 		Server: r.serverName, Tries: r.pick.tried, BytesIn: r.client.bytes, BytesOut: r.server.bytes,
 		Wait: r.waited, Connect: r.connected, Total: w.loop.Now() - r.start, Why: why.String(),
-		Format: r.frontend.Stream.LogFormat,
+		Format: r.frontend.Stream.LogFormat, Owner: r.frontend.Owner, Failed: why.isError(),
 	}
 	if r.frontend.Stream.Names != nil {
 		line.Protocol = "tls"

@@ -406,7 +406,7 @@ func (p *packets) record(f *flow, why reason) {
 	p.accessed.Add(&accesslog.Record{
 		At: p.now, Listener: f.l.Name, Client: f.client, Protocol: "udp", Pool: f.pool.Name(), Server: f.serverName,
 		BytesIn: f.bytesIn, BytesOut: f.bytesOut, Total: p.now.Sub(f.began), Why: why.String(),
-		Format: f.frontend.Stream.LogFormat,
+		Format: f.frontend.Stream.LogFormat, Owner: f.frontend.Owner, Failed: why.isError(),
 	})
 }
 

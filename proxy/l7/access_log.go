@@ -1,6 +1,7 @@
 package l7
 
 import (
+	"cmp"
 	"net/netip"
 	"time"
 
@@ -65,6 +66,7 @@ func (ac *accounting) record(why *step.Reason) {
 		Method: a.text[:a.method], Host: a.text[a.method:a.host], Target: a.text[a.host:a.target], Agent: a.text[a.target:a.name],
 		Status: x.answer.status, Tries: x.attempt.tried, BytesIn: x.request.bytes, BytesOut: x.answer.bytes,
 		Wait: x.admission.waited, Total: now - x.began, Format: x.frontend.HTTP.LogFormat, Notes: &ac.notes,
+		Owner: x.frontend.Owner,
 	}
 	if x.request.client == x.peer.Addr() {
 		r.Client = x.peer
@@ -72,10 +74,10 @@ func (ac *accounting) record(why *step.Reason) {
 		r.Proxied = x.peer.Addr()
 	}
 	if x.steps.effects != nil {
-		r.User = x.steps.effects.user
+		r.User, r.ID = x.steps.effects.user, x.steps.effects.id
 	}
 	if x.rule != nil {
-		r.Route = x.rule.Name
+		r.Route, r.Owner = x.rule.Name, cmp.Or(x.rule.Owner, r.Owner)
 	}
 	if x.admission.pool != nil {
 		r.Pool = x.admission.pool.Name()
@@ -94,7 +96,7 @@ func (ac *accounting) record(why *step.Reason) {
 		r.First = x.answer.first - x.began
 	}
 	if why != nil {
-		r.Why = why.String()
+		r.Why, r.Failed = why.String(), !reason.Blameless(why) && x.headSent()
 	}
 	w.accessed.Add(&r)
 	if !w.logTimer.Armed() {
@@ -104,13 +106,14 @@ func (ac *accounting) record(why *step.Reason) {
 
 // recordRefused logs a refused request.
 func (w *worker) recordRefused(l *listener.Listener, peer netip.AddrPort, status int, detail, protocol string) {
-	h := &l.Frontend().HTTP
+	at := l.Frontend()
+	h := &at.HTTP
 	if w.accessed == nil || !h.Log {
 		return
 	}
 	w.accessed.Add(&accesslog.Record{
 		At: w.wall(), Listener: l.Name, Client: peer, Protocol: protocol, Secure: h.Secure,
-		Status: status, Why: reason.OfStatus(status).String(), Detail: detail, Format: h.LogFormat,
+		Status: status, Why: reason.OfStatus(status).String(), Detail: detail, Format: h.LogFormat, Owner: at.Owner,
 	})
 	if !w.logTimer.Armed() {
 		w.loop.Arm(&w.logTimer, flushLogEvery)
@@ -119,11 +122,12 @@ func (w *worker) recordRefused(l *listener.Listener, peer netip.AddrPort, status
 
 // recordConnection logs a connection that was refused before it sent a request.
 func (w *worker) recordConnection(l *listener.Listener, peer netip.AddrPort, why *step.Reason) {
-	h := &l.Frontend().HTTP
+	at := l.Frontend()
+	h := &at.HTTP
 	if w.accessed == nil || !h.Log {
 		return
 	}
-	w.accessed.Add(&accesslog.Record{At: w.wall(), Listener: l.Name, Client: peer, Protocol: "tcp", Why: why.String(), Format: h.LogFormat})
+	w.accessed.Add(&accesslog.Record{At: w.wall(), Listener: l.Name, Client: peer, Protocol: "tcp", Why: why.String(), Format: h.LogFormat, Owner: at.Owner})
 	if !w.logTimer.Armed() {
 		w.loop.Arm(&w.logTimer, flushLogEvery)
 	}

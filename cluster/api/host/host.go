@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/inquiry"
+	"github.com/pharos-lb/pharos/cluster/api/logs/filter"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/fsm"
@@ -96,6 +97,8 @@ type Node interface {
 	Clients() []*pharosv1.ClientLoad
 	// Activity returns what the node has done recently.
 	Activity(request *pharosv1.ActivityRequest) *pharosv1.NodeActivityResponse
+	// Logs searches the node's recent requests. It leaves out the node's name, and the messages of gaps.
+	Logs(filter.Filter) *pharosv1.NodeLogsResponse
 	// ExplainPath returns what the node would do with a request now.
 	ExplainPath(inquiry.Request) *pharosv1.PathExplanation
 	// CompareRequests returns which requests of the last hour the listeners of a configuration would

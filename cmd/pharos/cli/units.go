@@ -2,10 +2,12 @@ package cli
 
 import (
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/pharos-lb/pharos/cluster/config/unit"
 )
@@ -80,3 +82,19 @@ func (s Size) String() string { return strconv.FormatInt(*s.Value, 10) }
 
 // Type implements pflag.Value.
 func (Size) Type() string { return "size" }
+
+// TimeFlag reads the value of a flag as a time, or as how long ago that was. It returns nil for an empty value.
+func TimeFlag(cmd *cobra.Command, flag, text string, now time.Time) (*timestamppb.Timestamp, error) {
+	if text == "" {
+		return nil, nil
+	}
+	if ago, err := unit.ParseDuration(strings.TrimSuffix(text, " ago")); err == nil && ago >= 0 {
+		return timestamppb.New(now.Add(-ago)), nil
+	}
+	for _, layout := range []string{time.DateOnly, time.RFC3339} {
+		if t, err := time.ParseInLocation(layout, text, time.Local); err == nil {
+			return timestamppb.New(t), nil
+		}
+	}
+	return nil, Usage(cmd, "--%s %q: must be a time such as 24h, 7d, 2026-12-24 or 2026-12-24T18:00:00Z", flag, text)
+}

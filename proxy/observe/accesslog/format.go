@@ -5,6 +5,9 @@ import "slices"
 // Format is a way to write records as lines. A nil Format writes JSON with the usual fields, as
 // [Append] does. Make others with [Object] or [Template].
 type Format struct {
+	// Omits has the personal data that the lines leave out, so that the recent requests do not have it either.
+	Omits Personal
+
 	fields []field // A JSON line has these fields.
 	text   []Piece // Any other line consists of these pieces.
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/loop/clock"
+	"github.com/pharos-lb/pharos/proxy/observe/recent"
 )
 
 const (
@@ -30,6 +31,8 @@ const (
 type Log struct {
 	// Node is the name of this node, for lines that have it. Set it before the log is used.
 	Node string
+	// Recent also gets the records, unless it is nil. Set it before the log is used.
+	Recent *recent.Store
 
 	feeds []*feed
 	timed bool // a sink needs the time of each line
@@ -73,6 +76,9 @@ func (l *Log) add(name string, to sink) *feed {
 // Run writes the records from all Buffers until ctx ends, and then those that were passed
 // on before. It logs when a sink begins to drop lines, and when it has ceased to.
 func (l *Log) Run(ctx context.Context, logger *slog.Logger) {
+	if len(l.feeds) == 0 {
+		return
+	}
 	var feeds sync.WaitGroup
 	for _, f := range l.feeds {
 		feeds.Go(func() { f.run(ctx, logger) })
@@ -129,15 +135,27 @@ type block struct {
 
 // Buffer collects the records of one goroutine. It must not be shared.
 type Buffer struct {
-	log *Log
-	b   *block // nil: there are no records
+	log    *Log
+	b      *block         // nil: there are no records
+	recent *recent.Writer // nil: the log keeps no requests
 }
 
 // Buffer returns a new Buffer for the log.
-func (l *Log) Buffer() *Buffer { return &Buffer{log: l} }
+func (l *Log) Buffer() *Buffer {
+	if l.Recent == nil {
+		return &Buffer{log: l}
+	}
+	return &Buffer{log: l, recent: l.Recent.Writer()}
+}
 
 // Add adds a record, and passes the collected ones to the log when the buffer is full.
 func (b *Buffer) Add(r *Record) {
+	if b.recent != nil {
+		keep(b.recent, r)
+	}
+	if len(b.log.feeds) == 0 {
+		return
+	}
 	if b.b == nil {
 		select {
 		case b.b = <-b.log.spare:
@@ -158,19 +176,25 @@ func (b *Buffer) Add(r *Record) {
 		to.times = append(to.times, r.At)
 	}
 	if len(to.text) >= bufferSize {
-		b.Flush()
+		b.send()
 	}
 }
 
 // Empty reports whether the buffer has no records.
-func (b *Buffer) Empty() bool { return b.b == nil }
+func (b *Buffer) Empty() bool { return b.b == nil && (b.recent == nil || b.recent.Flushed()) }
 
-// Flush passes the collected records to the log. It never blocks: if a sink is too slow,
-// it does not get them.
+// Flush passes the collected records to the log. It never waits for a sink: one that is too slow
+// does not get them.
 func (b *Buffer) Flush() {
-	if b.b == nil {
-		return
+	if b.recent != nil {
+		b.recent.Flush()
 	}
+	if b.b != nil {
+		b.send()
+	}
+}
+
+func (b *Buffer) send() {
 	to := b.b
 	b.b = nil
 	to.users.Store(int32(len(b.log.feeds)))

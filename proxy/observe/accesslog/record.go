@@ -56,6 +56,11 @@ type Record struct {
 
 	Fields []http1.Field // The route adds these fields. Their names need no escaping.
 
+	// These are only for the recent requests: see Log.Recent.
+	Owner  string
+	ID     []byte
+	Failed bool
+
 	Format *Format // If this is nil, the line is JSON with the usual fields.
 	Notes  *Notes  // Format needs these notes. This is nil if there are none.
 	Node   string  // set by the log

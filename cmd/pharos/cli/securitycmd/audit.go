@@ -6,16 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/pharos-lb/pharos/cluster/api/client"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
-	"github.com/pharos-lb/pharos/cluster/config/unit"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/views"
 )
@@ -75,29 +72,15 @@ func (f *auditFlags) request(cmd *cobra.Command, now time.Time) (*pharosv1.Audit
 		if cmd.Flags().Changed("last") {
 			return nil, cli.Usage(cmd, "--since shows all events since then, and cannot be used with --last")
 		}
-		since, err := timeOf(f.since, now)
-		if err != nil {
-			return nil, cli.Usage(cmd, "--since %q: must be a time such as 24h, 7d, 2026-12-24 or 2026-12-24T18:00:00Z", f.since)
-		}
-		request.Since = timestamppb.New(since)
-		return request, nil
+		var err error
+		request.Since, err = cli.TimeFlag(cmd, "since", f.since, now)
+		return request, err
 	}
 	if f.last < 1 || f.last > maxEvents {
 		return nil, cli.Usage(cmd, "--last %d: must be 1 to %d; --since shows more", f.last, maxEvents)
 	}
 	request.Latest, request.Limit = true, int32(f.last)
 	return request, nil
-}
-
-// timeOf reads a time, or how long ago it was.
-func timeOf(text string, now time.Time) (time.Time, error) {
-	if ago, err := unit.ParseDuration(strings.TrimSuffix(text, " ago")); err == nil && ago >= 0 {
-		return now.Add(-ago), nil
-	}
-	if day, err := time.ParseInLocation(time.DateOnly, text, time.Local); err == nil {
-		return day, nil
-	}
-	return time.Parse(time.RFC3339, text)
 }
 
 const (

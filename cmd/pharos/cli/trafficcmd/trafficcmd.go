@@ -1,4 +1,4 @@
-// Package trafficcmd is the family of commands that inspects and controls live traffic: top, cache, waf,
+// Package trafficcmd is the family of commands that inspects and controls live traffic: top, logs, cache, waf,
 // deny and allow.
 package trafficcmd
 
@@ -10,5 +10,5 @@ import (
 
 // Commands is the [cli.Family] of this package.
 func Commands(o *cli.Options) []*cobra.Command {
-	return o.CompleteFlags(newTopCommand(o), newCacheCommand(o), newWAFCommand(o), newDenyCommand(o), newAllowCommand(o))
+	return o.CompleteFlags(newTopCommand(o), newLogsCommand(o), newCacheCommand(o), newWAFCommand(o), newDenyCommand(o), newAllowCommand(o))
 }

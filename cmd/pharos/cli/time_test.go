@@ -1,8 +1,10 @@
-package securitycmd
+package cli
 
 import (
 	"testing"
 	"time"
+
+	"github.com/spf13/cobra"
 )
 
 func TestTimesForSince(t *testing.T) {
@@ -16,7 +18,7 @@ func TestTimesForSince(t *testing.T) {
 		"yesterday":            {},
 		"-1h":                  {},
 	} {
-		if got, err := timeOf(text, now); !got.Equal(want) || (err != nil) != want.IsZero() {
+		if got, err := TimeFlag(new(cobra.Command), "since", text, now); (err != nil) != want.IsZero() || err == nil && !got.AsTime().Equal(want) {
 			t.Errorf("%q is %v (%v), want %v", text, got, err, want)
 		}
 	}
