@@ -144,6 +144,12 @@ func (c Config) eachOwned(visit func(ownedObject)) {
 	}
 }
 
+// HasOwned reports whether an object has an owner.
+func (c Config) HasOwned() (found bool) {
+	c.eachOwned(func(o ownedObject) { found = found || o.owner != Platform })
+	return found
+}
+
 // Conflicts returns why part cannot replace an owner's Part of c, apart from the rules that Validate checks for the
 // result of With. The paths are those of part.
 func Conflicts(c Config, owner string, part Config) (errs diag.FieldErrors) {

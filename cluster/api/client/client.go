@@ -31,6 +31,7 @@ const MaxAddresses = 32
 type Client struct {
 	pharosv1.ControlClient // its methods return an *Error for every failure
 	nodes                  *nodes
+	owner                  *ownerConn // see ActFor; nil: none
 }
 
 // Dial returns a client for the node at a control address, host:port. The node must be a member

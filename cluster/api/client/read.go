@@ -11,7 +11,8 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config"
 )
 
-// Config returns the newest configuration that the node knows.
+// Config returns the newest configuration that the node knows, with the objects of all owners. A client that acts for
+// an owner gets only that owner's part.
 func (c *Client) Config(ctx context.Context) (config.Snapshot, error) { return c.ConfigOf(ctx, nil) }
 
 // ConfigOf returns the configuration that a version had; nil stands for the newest one.
@@ -21,7 +22,7 @@ func (c *Client) ConfigOf(ctx context.Context, version *uint64) (config.Snapshot
 
 // ConfigWith is like ConfigOf, but the node may leave out what Select does not need for a kind and a name.
 func (c *Client) ConfigWith(ctx context.Context, version *uint64, kind, name string) (config.Snapshot, error) {
-	answer, err := c.Get(ctx, &pharosv1.GetRequest{Version: version, Kind: kind, Name: name})
+	answer, err := c.Get(ctx, &pharosv1.GetRequest{Version: version, Kind: kind, Name: name, AllOwners: true})
 	if err != nil {
 		return config.Snapshot{}, err
 	}
@@ -70,13 +71,17 @@ func AnnouncementsOf(n *pharosv1.NodeRoutingResponse) []*pharosv1.Announcement {
 func (c *Client) Events(ctx context.Context, after *uint64, kinds []string, begun func(after *uint64), each func(*pharosv1.Event) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	request := &pharosv1.WatchRequest{AfterRevision: after, Kinds: kinds}
+	if err := c.owner.address(ctx, pharosv1.Control_Watch_FullMethodName, request); err != nil {
+		return err
+	}
 	n, unreached := c.nodes.choose(ctx, stagger)
 	if unreached != nil {
 		return unreached
 	}
 	var refused error // by each
 	err := c.nodes.watched(ctx, n.node, func(ctx context.Context) error {
-		stream, err := pharosv1.NewControlClient(n.node).Watch(c.nodes.withToken(ctx), &pharosv1.WatchRequest{AfterRevision: after, Kinds: kinds})
+		stream, err := pharosv1.NewControlClient(n.node).Watch(c.nodes.withToken(ctx), request)
 		if err == nil {
 			if header, _ := stream.Header(); header != nil {
 				if since, err := strconv.ParseUint(strings.Join(header.Get(transport.SinceHeader), ""), 10, 64); err == nil {

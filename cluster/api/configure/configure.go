@@ -13,8 +13,10 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/apierr"
 	"github.com/pharos-lb/pharos/cluster/api/auditing"
 	"github.com/pharos-lb/pharos/cluster/api/calls"
+	"github.com/pharos-lb/pharos/cluster/api/history"
 	"github.com/pharos-lb/pharos/cluster/api/host"
 	"github.com/pharos-lb/pharos/cluster/api/leader"
+	"github.com/pharos-lb/pharos/cluster/api/listing"
 	"github.com/pharos-lb/pharos/cluster/api/outage"
 	"github.com/pharos-lb/pharos/cluster/api/peers"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
@@ -99,6 +101,11 @@ func (s *Service) apply(ctx context.Context, request *pharosv1.ApplyRequest, pre
 	}
 	response := &pharosv1.ApplyResponse{Version: present.Version, Changes: view.ChangesOf(note.Owner, present.Config, cfg)}
 	response.Warnings = advice.ForChange(present.Config.Part(note.Owner), part, s.Peers.NodeNames(state))
+	if request.OfVersion != nil && note.Owner == config.Platform {
+		if owners := history.OwnersSince(state, request.GetOfVersion()); len(owners) > 0 {
+			response.Warnings = append(response.Warnings, "only the platform's objects are rolled back: for the later changes of "+listing.Some(owners)+", add --owner")
+		}
+	}
 	if request.GetDryRun() {
 		return response, nil
 	}

@@ -27,7 +27,7 @@ func (s *Service) Get(ctx context.Context, request *pharosv1.GetRequest) (*pharo
 	}
 	if request.Version != nil {
 		var err error
-		if snapshot, err = history.ConfigOf(s.Cluster.State(), request.GetVersion()); err != nil {
+		if snapshot, err = history.ConfigOf(history.Of(s.Cluster.State(), owner), request.GetVersion()); err != nil {
 			return nil, err
 		}
 	}
@@ -64,7 +64,7 @@ func (s *Service) History(_ context.Context, request *pharosv1.HistoryRequest) (
 	if err := prepare.CheckOwner(state.Snapshot.Config, request.GetOwner()); err != nil {
 		return nil, err
 	}
-	response := history.Page(state, request)
+	response := history.Page(history.Of(state, request.GetOwner()), request)
 	if request.Version == nil && request.GetOwner() == config.Platform {
 		response.Drains = history.DrainsOfPage(s.Auditor.Drains(), state.History, request, response)
 	}

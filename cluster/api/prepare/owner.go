@@ -94,7 +94,7 @@ func (p *Preparer) openerFor(state fsm.State, owner string) credential.Opener {
 	has := sync.OnceValue(func() map[string]bool { return in(state.Snapshot.Config) })
 	had := sync.OnceValue(func() map[string]bool {
 		var earlier []config.Config
-		for _, r := range state.History {
+		for _, r := range history.Of(state, owner).History {
 			if r.Undo != nil && r.Owner == owner {
 				earlier = append(earlier, config.Config(r.Undo.Objects))
 			}

@@ -94,7 +94,11 @@ func (o *Options) Dial(address string) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return DialWith(token, o.Dir, address)
+	client, err := DialWith(token, o.Dir, address)
+	if err == nil && o.Owner != "" {
+		client.ActFor(o.Owner)
+	}
+	return client, err
 }
 
 // DialWith returns a client that uses a token or, if that is empty, the identity in a directory.

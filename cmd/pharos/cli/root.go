@@ -55,6 +55,7 @@ configuration key, or searches the manual.`,
 	flags.StringVar(&o.context, "context", "", "named cluster to ask: see \"pharos context\" (environment: PHAROS_CONTEXT)")
 	_ = root.RegisterFlagCompletionFunc("context", CompleteContext) // It fails only if the flag has a function already.
 	flags.StringVar(&o.tokenFile, "token-file", "", "file with an API token to use instead of the credentials in --dir (or put the token in PHAROS_TOKEN)")
+	flags.StringVar(&o.Owner, "owner", "", "act only on the objects of this owner: see \"pharos docs owners\"")
 	flags.StringVarP(&o.Output, "output", "o", FormatTable, "table, wide (with every column), json or yaml")
 	flags.DurationVar(&o.Timeout, "timeout", 30*time.Second, "how long to wait for an answer")
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
@@ -126,6 +127,7 @@ type Options struct {
 	Dir       string        // data directory of the node on this machine
 	Address   string        // control addresses of the nodes to ask, separated by commas; empty: the node on this machine
 	tokenFile string        // file with a token for the API; empty: PHAROS_TOKEN may have one
+	Owner     string        // the owner on whose objects commands act; empty: none
 	Output    string        // table, json or yaml
 	Timeout   time.Duration // time limit of one call to a node
 	// stale returns why the last answer may be out of date: see api.Client.Stale. It is nil until there is an answer.

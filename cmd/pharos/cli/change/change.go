@@ -15,6 +15,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/client"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/config/editor"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 )
@@ -144,7 +145,7 @@ func Modify(o *cli.Options, cmd *cobra.Command, flags Flags, edit editor.Edit) e
 			if err != nil {
 				return err
 			}
-			document, err := editor.Apply(before.Config, edit)
+			document, err := editor.Apply(before.Config.Part(config.Platform), edit) // With --owner, the node has sent only that part.
 			if err != nil {
 				return err
 			}

@@ -68,9 +68,10 @@ func newApplyCommand(o *cli.Options) *cobra.Command {
 		Long: `Check a configuration document, and replicate it to all nodes. A document with errors is
 rejected as a whole: each error is printed with its line, column and field, and nothing changes.
 
-The document is the whole configuration: anything that it does not contain is removed. The
-output lists removed VIPs and listeners first. A document without any object, such as the output
-of a command that failed, is refused, unless --allow-empty is given.
+The document replaces all objects without an owner, or with --owner, all of one owner: anything
+that it does not contain is removed. The output lists removed VIPs and listeners first. A document
+without any object, such as the output of a command that failed, is refused, unless --allow-empty
+is given.
 
 With --wait, the command returns when every live node runs the new version. It fails if a node
 cannot apply it: the cluster keeps the new version, and that node keeps running the previous

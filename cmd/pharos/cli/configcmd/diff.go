@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -127,8 +128,19 @@ func compareVersions(cmd *cobra.Command, args []string) func(context.Context, *c
 				return change.Result{}, err
 			}
 		}
-		return change.Result{Version: compared[1].Version, Changes: views.ChangesOf(view.Changes(compared[0].Config, compared[1].Config))}, nil
+		return change.Result{Version: compared[1].Version, Changes: views.ChangesOf(view.Changes(extendingAlso(compared[0].Config, compared[1].Config), extendingAlso(compared[1].Config, compared[0].Config)))}, nil
 	}
+}
+
+// extendingAlso adds the shared listeners of another part of an owner, so that its first route is not shown as a new listener.
+func extendingAlso(part, other config.Config) config.Config {
+	known := part.Index()
+	for _, l := range other.Listeners {
+		if l.Extends() && known.Listener(l.Name) == nil {
+			part.Listeners = append(slices.Clip(part.Listeners), config.Listener{Name: l.Name})
+		}
+	}
+	return part
 }
 
 func diffTable(w io.Writer, view change.Result) {

@@ -87,7 +87,7 @@ func (v *seenVersion) advance(ctx context.Context, client *client.Client) (seenV
 	was := *v
 	now, err := client.Config(ctx)
 	if err == nil {
-		v.number, v.config = now.Version, now.Config
+		v.number, v.config = now.Version, now.Config.Part(config.Platform) // With --owner, the node has sent only that part.
 	}
 	return was, err
 }

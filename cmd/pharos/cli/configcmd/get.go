@@ -11,6 +11,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/client"
 	"github.com/pharos-lb/pharos/cluster/api/configdoc"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 )
 
@@ -26,6 +27,9 @@ func newGetCommand(o *cli.Options) *cobra.Command {
 ` + strings.Join(kinds[7:], ", ") + `. The name of a route is
 LISTENER/ROUTE, that of a server POOL/SERVER. The whole configuration with -o yaml
 is a document for "pharos apply". --version shows an earlier version.
+
+That document has the objects without an owner, or with --owner, those of one owner.
+Tables and single kinds show those of all owners, unless --owner is given.
 
 A node that has no quorum shows its last known configuration. It
 says so on standard error, and as "stale" in -o json.
@@ -83,6 +87,9 @@ checks are sealed too.`,
 				snapshot, err := client.ConfigWith(ctx, of, kind, name)
 				if err != nil {
 					return err
+				}
+				if len(args) == 0 && !o.AsTable() { // It is a document, like that of -o yaml.
+					snapshot.Config = snapshot.Config.Part(config.Platform)
 				}
 				if len(args) > 0 {
 					if kind, snapshot.Config, err = configdoc.Select(snapshot.Config, args[0], name); err != nil {

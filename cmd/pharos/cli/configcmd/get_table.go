@@ -29,6 +29,7 @@ func configTable(w io.Writer, kind string, snapshot config.Snapshot) {
 		{"route", !hasRoutes(cfg), routeTable},
 		{"pool", false, poolTable},
 		{"server", false, configuredServerTable},
+		{"owner", len(cfg.Owners) == 0, ownerTable},
 	} {
 		switch {
 		case kind == "" && !section.rare:
@@ -49,6 +50,28 @@ func hasRoutes(config config.Config) bool {
 	return false
 }
 
+// rowsOf returns a function that prints a row, with the owner as its last cell if any object has one.
+func rowsOf(w io.Writer, cfg config.Config) func(owner string, cells ...any) {
+	owned := cfg.HasOwned()
+	return func(owner string, cells ...any) {
+		if owned {
+			cells = append(cells, owner)
+		}
+		cli.Row(w, cells...)
+	}
+}
+
+func ownerTable(w io.Writer, config config.Config) {
+	cli.Row(w, "OWNER", "SHARED LISTENERS", "HOSTS", "PORTS", "NETWORKS")
+	for _, o := range config.Owners {
+		var ports []string
+		for _, p := range o.Ports {
+			ports = append(ports, strings.TrimSuffix(fmt.Sprintf("%s:%d-%d", p.VIP, p.Port, p.To), "-0"))
+		}
+		cli.Row(w, o.Name, cli.List(o.Listeners), cli.List(o.Hosts), cli.List(ports), cli.List(o.Networks))
+	}
+}
+
 func vipTable(w io.Writer, config config.Config) {
 	cli.Row(w, "VIP", "MODE", "ADDRESSES")
 	for _, v := range config.VIPs {
@@ -64,7 +87,8 @@ func neighborTable(w io.Writer, config config.Config) {
 }
 
 func certificateTable(w io.Writer, config config.Config) {
-	cli.Row(w, "CERTIFICATE", "FOR", "ENDS", "OCSP")
+	row := rowsOf(w, config)
+	row("OWNER", "CERTIFICATE", "FOR", "ENDS", "OCSP")
 	for _, c := range config.Certificates {
 		names, ends := "?", "?"
 		if block, _ := pem.Decode([]byte(c.Chain)); block != nil {
@@ -78,7 +102,7 @@ func certificateTable(w io.Writer, config config.Config) {
 		if c.Files != nil {
 			names, ends = c.Files.Chain+c.Files.Directory, "see \"pharos certificate list\""
 		}
-		cli.Row(w, c.Name, names, ends, cli.YesNo(len(c.OCSP) > 0))
+		row(c.Owner, c.Name, names, ends, cli.YesNo(len(c.OCSP) > 0))
 	}
 }
 
@@ -96,17 +120,19 @@ func subjects(leaf *x509.Certificate) string {
 }
 
 func listenerTable(w io.Writer, config config.Config) {
-	cli.Row(w, "LISTENER", "VIP", "PORT", "PROTOCOL", "POOL")
+	row := rowsOf(w, config)
+	row("OWNER", "LISTENER", "VIP", "PORT", "PROTOCOL", "POOL")
 	for _, l := range config.Listeners {
-		cli.Row(w, l.Name, l.VIP, l.Port, l.Protocol, l.Pool)
+		row(l.Owner, l.Name, l.VIP, l.Port, l.Protocol, l.Pool)
 	}
 }
 
 func routeTable(w io.Writer, config config.Config) {
-	cli.Row(w, "ROUTE", "HOSTS", "PATH", "OTHER CONDITIONS", "TO")
+	row := rowsOf(w, config)
+	row("OWNER", "ROUTE", "HOSTS", "PATH", "OTHER CONDITIONS", "TO")
 	for _, l := range config.Listeners {
 		for _, r := range l.Routes {
-			cli.Row(w, l.Name+"/"+r.Name, cli.List(r.Hosts), routePath(r), cli.List(otherConditions(r)), routeTarget(r))
+			row(r.Owner, l.Name+"/"+r.Name, cli.List(r.Hosts), routePath(r), cli.List(otherConditions(r)), routeTarget(r))
 		}
 	}
 }
@@ -162,9 +188,10 @@ func routeTarget(r config.Route) string {
 }
 
 func poolTable(w io.Writer, config config.Config) {
-	cli.Row(w, "POOL", "BALANCE", "CHECK", "SERVERS")
+	row := rowsOf(w, config)
+	row("OWNER", "POOL", "BALANCE", "CHECK", "SERVERS")
 	for _, p := range config.Pools {
-		cli.Row(w, p.Name, p.Balance, checkWords(p.HealthCheck), len(p.Servers))
+		row(p.Owner, p.Name, p.Balance, checkWords(p.HealthCheck), len(p.Servers))
 	}
 }
 

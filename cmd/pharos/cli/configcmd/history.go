@@ -32,7 +32,15 @@ type recordView struct {
 	By       string         `json:"by"`
 	From     string         `json:"from,omitempty"`
 	Comment  string         `json:"comment,omitempty"`
+	Owner    string         `json:"owner,omitempty"`
 	Changes  []views.Change `json:"changes"`
+}
+
+func (r recordView) author() string {
+	if r.Owner == "" {
+		return r.By
+	}
+	return r.By + " for " + r.Owner
 }
 
 func historyViewOf(answer *pharosv1.HistoryResponse) historyView {
@@ -41,7 +49,7 @@ func historyViewOf(answer *pharosv1.HistoryResponse) historyView {
 	for _, r := range answer.GetRecords() {
 		view.Records = append(view.Records, recordView{
 			Version: r.GetVersion(), Revision: r.GetRevision(), Time: r.GetTime().AsTime(), By: r.GetBy(), From: r.GetFrom(), Comment: r.GetComment(),
-			Changes: views.ChangesOf(r.GetChanges()),
+			Owner: r.GetOwner(), Changes: views.ChangesOf(r.GetChanges()),
 		})
 	}
 	return view
@@ -88,7 +96,7 @@ func historyTable(w io.Writer, view historyView) {
 		for ; len(drains) > 0 && drains[0].Time.After(r.Time); drains = drains[1:] {
 			drainRow(w, drains[0])
 		}
-		cli.Row(w, r.Version, cli.Time(&r.Time), r.By, r.From, summary(r.Changes), r.Comment)
+		cli.Row(w, r.Version, cli.Time(&r.Time), r.author(), r.From, summary(r.Changes), r.Comment)
 	}
 	for _, d := range drains {
 		drainRow(w, d)
@@ -141,7 +149,7 @@ while it was current. "pharos get --version" has the whole configuration of a ve
 				view := historyViewOf(answer)
 				return o.Show(cmd, view, func(w io.Writer) {
 					for _, r := range view.Records {
-						fmt.Fprintf(w, "Version %d, %s, by %s", r.Version, cli.Time(&r.Time), r.By)
+						fmt.Fprintf(w, "Version %d, %s, by %s", r.Version, cli.Time(&r.Time), r.author())
 						if r.From != "" {
 							fmt.Fprintf(w, " from %s", r.From)
 						}
@@ -172,7 +180,9 @@ func newRollbackCommand(o *cli.Options) *cobra.Command {
 		Short: "Restore an earlier configuration",
 		Long: `Apply the configuration that an earlier version had. It becomes a new version, so that no
 history is lost, and a rollback can be rolled back. Server states and weights set by operators
-do not change. --canary and --confirm try it first, as they do for "pharos apply".`,
+do not change. --canary and --confirm try it first, as they do for "pharos apply".
+
+Only the objects without an owner are restored, or with --owner, only those of one owner.`,
 		Example: "  pharos rollback 41 --dry-run\n  pharos rollback 41 -m \"errors since today's change\" --wait",
 		Args:    cli.Args(1, 1, "a VERSION"),
 		RunE: func(cmd *cobra.Command, args []string) error {

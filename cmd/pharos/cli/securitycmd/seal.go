@@ -16,7 +16,7 @@ import (
 )
 
 func newSealCommand(o *cli.Options) *cobra.Command {
-	var file, owner string
+	var file string
 	cmd := &cobra.Command{
 		Use:   "seal",
 		Short: "Encrypt a secret, so that it can be committed to Git",
@@ -42,7 +42,7 @@ usable after "pharos secrets rotate", after members are replaced, and after a re
 			if err != nil {
 				return fmt.Errorf("the secret %w", err)
 			}
-			return cli.Call(o, cmd, (*client.Client).Seal, &pharosv1.SealRequest{Value: value, Owner: owner}, func(answer *pharosv1.SealResponse) error {
+			return cli.Call(o, cmd, (*client.Client).Seal, &pharosv1.SealRequest{Value: value}, func(answer *pharosv1.SealResponse) error {
 				view := struct {
 					Sealed string `json:"sealed"`
 				}{answer.GetSealed()}
@@ -51,7 +51,6 @@ usable after "pharos secrets rotate", after members are replaced, and after a re
 		},
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", document.Stdin, "the file with the secret, or - for standard input")
-	cmd.Flags().StringVar(&owner, "owner", "", "seal it for the documents of this owner")
 	return cmd
 }
 
