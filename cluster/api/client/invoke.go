@@ -93,8 +93,11 @@ func (ns *nodes) anywhere(ctx context.Context, method string, args, reply any, o
 	var tried []*node
 	for {
 		// A change is sent only to a node that has just answered, because silence would leave its outcome unknown.
-		n := probed{node: ns.current.Load()}
-		if n.node == nil || !reads || len(tried) > 0 {
+		// A caller that polls must notice a node that is cut off, although not every answer says so.
+		var n probed
+		if last := ns.current.Load(); last != nil && reads && len(tried) == 0 && time.Since(last.at) < silence {
+			n = *last
+		} else {
 			var unreached *Error
 			switch n, unreached = ns.choose(ctx, stagger); {
 			case unreached != nil && len(tried) == 0:

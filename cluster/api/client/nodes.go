@@ -37,14 +37,14 @@ type node struct {
 type nodes struct {
 	all     []*node
 	token   string                 // API token; empty: the caller has a certificate
-	current atomic.Pointer[node]   // the node that was chosen last; nil: none yet
+	current atomic.Pointer[probed] // the node that was chosen last; nil: none yet
 	stale   atomic.Pointer[string] // see Client.Stale
 }
 
 // last returns the node that was chosen last, or else the first one.
 func (ns *nodes) last() *node {
 	if n := ns.current.Load(); n != nil {
-		return n
+		return n.node
 	}
 	return ns.all[0]
 }
@@ -54,6 +54,7 @@ type probed struct {
 	*node
 	err   error
 	stale bool
+	at    time.Time
 }
 
 func (p probed) healthy() bool { return p.err == nil && !p.stale }
@@ -61,7 +62,7 @@ func (p probed) healthy() bool { return p.err == nil && !p.stale }
 func (ns *nodes) probe(ctx context.Context, n *node) probed {
 	var trailer metadata.MD
 	_, err := pharosv1.NewControlClient(n).Members(ns.withToken(ctx), &pharosv1.MembersRequest{}, grpc.Trailer(&trailer))
-	return probed{n, err, len(trailer.Get(transport.StaleTrailer)) > 0}
+	return probed{n, err, len(trailer.Get(transport.StaleTrailer)) > 0, time.Now()}
 }
 
 // choose finds the node for the next calls: the first that answers and has a quorum, or else one that answers at all.
@@ -95,7 +96,7 @@ func (ns *nodes) choose(ctx context.Context, headStart time.Duration) (probed, *
 		case p := <-answers:
 			switch code := status.Code(p.err); {
 			case p.healthy():
-				ns.current.Store(p.node)
+				ns.current.Store(&p)
 				return p, nil
 			case code == codes.Unavailable, code == codes.DeadlineExceeded, code == codes.Canceled:
 				failures = append(failures, "\n  "+p.address+": "+status.Convert(p.err).Message())
@@ -115,7 +116,8 @@ func (ns *nodes) choose(ctx context.Context, headStart time.Duration) (probed, *
 			Message: `cannot reach any node: check the addresses, and whether "pharos serve" runs there:` + strings.Join(failures, ""),
 		}
 	}
-	ns.current.Store(best.node)
+	best.at = time.Now()
+	ns.current.Store(&best)
 	return best, nil
 }
 
