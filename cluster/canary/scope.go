@@ -161,8 +161,8 @@ func (b *scoping) listener(l *config.Listener) {
 		}
 	}
 	now, earlier := certificatesOf(l), certificatesOf(was)
-	for _, name := range slices.Concat(now, earlier) {
-		if has := slices.Contains(now, name); has != slices.Contains(earlier, name) || has && b.certificates[name] {
+	for _, name := range slices.Concat(slices.Collect(maps.Keys(now)), slices.Collect(maps.Keys(earlier))) {
+		if now[name] != earlier[name] || b.certificates[name] {
 			part[cmp.Or(b.to.OwnerOf(diff.KindCertificate, name), b.from.OwnerOf(diff.KindCertificate, name))], needed = true, true
 		}
 	}
@@ -220,11 +220,14 @@ func withoutRoutes(l *config.Listener) *config.Listener {
 	return &bare
 }
 
-func certificatesOf(l *config.Listener) []string {
-	if l.TLS == nil {
-		return nil
+func certificatesOf(l *config.Listener) map[string]bool {
+	names := map[string]bool{}
+	if l.TLS != nil {
+		for _, name := range l.TLS.Certificates {
+			names[name] = true
+		}
 	}
-	return l.TLS.Certificates
+	return names
 }
 
 func poolsInUse(c config.Config) map[string]bool {

@@ -165,6 +165,7 @@ func TestALongDialogOnAPhone(t *testing.T) {
 	answers["/v1/config:rollback"] = object{"changes": changes, "warnings": list{}}
 	ctx, address, _ := open(t, answers)
 	do(t, ctx, "open the history", chromedp.EmulateViewport(320, 500), chromedp.Navigate(address), chromedp.WaitVisible(".picture"), chromedp.Navigate(address+"#/history"))
+	sees(t, ctx, "main", "Its canary is undecided: n2 had too few requests.")
 	sees(t, ctx, "main", "2026, ") // The exact time needs no hovering.
 	click(t, ctx, "main", "Roll back to this")
 	sees(t, ctx, "question", "deny: added 192.0.2.1")

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -27,7 +28,15 @@ func (o *Options) Ask(cmd *cobra.Command, allowance time.Duration, question func
 	if err != nil {
 		return Advise(err)
 	}
-	return o.AskAt(cmd, address, allowance, question)
+	return o.AskAt(cmd, address, allowance, func(ctx context.Context, client *client.Client) error {
+		defer func() { // A command that asks again must not wait for the same silent node.
+			all := strings.Split(address, ",")
+			if i := slices.Index(all, client.Address()); i > 0 {
+				o.Address = strings.Join(slices.Concat(all[i:], all[:i]), ",")
+			}
+		}()
+		return question(ctx, client)
+	})
 }
 
 // Call sends one request to the node that the options name, and passes the answer to show.

@@ -15,7 +15,7 @@ func commandGroups() []struct{ title, commands string } {
 		{"Configuration", "get edit set unset check diff history rollback trial confirm import"},
 		{"Server and Traffic", "server deny allow cache waf registry export decap"},
 		{"Monitoring", "top logs watch explain audit"},
-		{"Cluster", "serve join member drain undrain upgrade backup restore recover"},
+		{"Cluster", "context serve join member drain undrain upgrade backup restore recover"},
 		{"Security", "certificate token operator ca secrets gossip-key"},
 		{"Testing", "lab drill"},
 		{"Help", "docs help version"},
@@ -56,8 +56,8 @@ func groupCommands(root *cobra.Command) {
 Flags:
 %s
 Commands that contact a node use the credentials in the data directory of the
-node on this machine. Exit codes: 0 done, 1 refused or failed, 2 wrong usage,
-4 not known whether the change was made.
+node on this machine, or those of a context. Exit codes: 0 done, 1 refused or
+failed, 2 wrong usage, 4 not known whether the change was made.
 
 Use "pharos [command] --help" for more information about a command.
 `, text.String(), root.LocalFlags().FlagUsages())
