@@ -224,7 +224,7 @@ func (bd *binder) dropInherited() {
 // necessary if client certificates become required, or if one of their CAs is no longer trusted.
 func (l *Listener) mustReconnect(next *Listener) bool {
 	requires := func(l *Listener) bool { return l.TLS != nil && l.TLS.ClientAuth == tls.RequireClientCert }
-	return l.Protocol != next.Protocol || requires(next) && !requires(l) || l.TLS != nil && next.TLS != nil && next.TLS.Distrusts(*l.TLS)
+	return l.Owner != next.Owner || l.Protocol != next.Protocol || requires(next) && !requires(l) || l.TLS != nil && next.TLS != nil && next.TLS.Distrusts(*l.TLS)
 }
 
 // BindError reports that a listener's address could not be bound. No part of

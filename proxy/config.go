@@ -187,6 +187,7 @@ type Route struct {
 	Owner string // empty: the platform
 	Match route.Rule
 	frontend.Overrides
+	Identity []string // see frontend.Rule
 	// Limits apply to each client separately. Here, Connections limits the requests in flight, and counts them by Key.
 	Limits  []shed.ClientConfig
 	Ban     time.Duration // The listener refuses a client of this route for this long; 0: it does not.

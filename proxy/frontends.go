@@ -124,9 +124,9 @@ func (d *draft) frontend(pools map[string]*pool.Pool, before *frontend.Frontend,
 	previous := rulesByName(before)
 	s.Rules = slices.Grow(s.Rules, len(d.listener.Routes))
 	for i, r := range d.listener.Routes {
-		rule := frontend.Rule{Name: r.Name, Owner: r.Owner, Index: i, Match: r.Match, Steps: r.Steps, Overrides: r.Overrides, Split: d.splits[i], RetryOn: r.RetryOn}
+		rule := frontend.Rule{Name: r.Name, Owner: r.Owner, Index: i, Match: r.Match, Steps: r.Steps, Overrides: r.Overrides, Split: d.splits[i], RetryOn: r.RetryOn, Identity: r.Identity}
 		var limiters []*shed.ClientLimiter
-		if was := previous[r.Name]; was != nil {
+		if was := previous[r.Name]; was != nil && was.Owner == r.Owner {
 			rule.Traffic, rule.Tally, limiters = was.Traffic, was.Tally, was.Limits
 		} else {
 			rule.Traffic, rule.Tally = new(meter.Meter), new(tally.Tally)

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"path"
 	"strconv"
 
 	"github.com/pharos-lb/pharos/proxy/frontend"
@@ -83,7 +84,7 @@ func eachLimiter(l *listener.Listener, f func(l *shed.ClientLimiter, route strin
 	for k := range s.Rules {
 		r := &s.Rules[k]
 		for i, limiter := range r.Limits {
-			f(limiter, r.Name, i+1)
+			f(limiter, path.Join(r.Owner, r.Name), i+1) // Counts must not pass to another owner with the name.
 		}
 	}
 }

@@ -19,8 +19,14 @@ var normalizations = map[config.PathNormalization]route.Normalization{
 func listenerAccess(l config.Listener) route.Access {
 	a := route.Access{Normalization: normalizations[l.PathNormalization], Guards: make([]route.Guard, len(l.Routes))}
 	numbers := checkNumbers{byPointer: map[any]int32{}, byContent: map[string]int32{}}
+	guests := l // All routes of other owners pass the listener's auth and WAF, so only their own can differ.
+	guests.Auth, guests.WAF = nil, nil
 	for i := range l.Routes {
-		a.Guards[i] = guardOf(&l.Routes[i], &l, numbers)
+		if r := &l.Routes[i]; r.Owner == l.Owner {
+			a.Guards[i] = guardOf(r, &l, numbers)
+		} else {
+			a.Guards[i] = guardOf(r, &guests, numbers)
+		}
 	}
 	switch {
 	case l.RedirectHTTPS != nil:

@@ -13,7 +13,8 @@ import (
 type rig struct {
 	*proxy.Proxy
 	t     *testing.T
-	pools string // their part of a document
+	pools string               // their part of a document
+	edit  func(*config.Config) // may be nil
 }
 
 // apply runs a configuration, given by its listeners, and returns where the first one is. It reports false if the
@@ -21,6 +22,9 @@ type rig struct {
 func (e *rig) apply(t fatal, listeners string) (config.Config, netip.AddrPort, bool) {
 	text := "vips: [{name: web, addresses: [198.51.100.1], mode: bgp}]\nlisteners:\n" + listeners + "pools:\n" + e.pools
 	c, err := config.Parse("test.yaml", []byte(text))
+	if err == nil && e.edit != nil {
+		e.edit(&c)
+	}
 	if err != nil || len(Refusals(c)) > 0 {
 		return c, netip.AddrPort{}, false
 	}

@@ -20,7 +20,7 @@ import (
 // proxyPool converts a pool for the proxy. All defaults must be filled in.
 func proxyPool(p config.Pool) backend.Config {
 	out := backend.Config{
-		Name: p.Name,
+		Name: p.Name, Owner: p.Owner,
 		Balance: balance.Config{
 			Algorithm: balance.Algorithm(p.Balance), HashName: p.Hash.Name, HashBound: p.Hash.Bound, ByMachine: p.Hash.ByMachine,
 			HashPrefix: balance.TargetPrefix{NoQuery: p.Hash.IgnoreQuery, Segments: p.Hash.Segments, Length: p.Hash.Length},

@@ -30,7 +30,7 @@ func ProxyConfig(c config.Config) proxy.Config {
 	}
 	var out proxy.Config
 	for _, cert := range c.Certificates {
-		one := tls.Certificate{Name: cert.Name, Chain: []byte(cert.Chain), Key: []byte(string(cert.Key)), OCSP: cert.OCSP}
+		one := tls.Certificate{Name: cert.Name, Owner: cert.Owner, Chain: []byte(cert.Chain), Key: []byte(string(cert.Key)), OCSP: cert.OCSP}
 		if cert.ACME != nil {
 			if one.Renewed = true; cert.Chain == "" {
 				one.Expected = cert.ACME.Domains
@@ -86,7 +86,11 @@ func proxyListener(l config.Listener, addresses []netip.Addr, line logLine, trac
 		out.Access = listenerAccess(l)
 		out.Routes = slices.Grow(out.Routes, len(l.Routes))
 		for i := range l.Routes {
-			out.Routes = append(out.Routes, proxyRoute(&l.Routes[i], steps.Routes[i]))
+			r := proxyRoute(&l.Routes[i], steps.Routes[i])
+			if r.Owner != l.Owner {
+				r.Match.Owner, r.Identity = r.Owner, steps.GuestIdentity[r.Owner]
+			}
+			out.Routes = append(out.Routes, r)
 		}
 	} else {
 		out.Idle, out.Log, out.LogFormat = l.Timeouts.Idle, *l.AccessLog, line.format

@@ -17,6 +17,7 @@ import (
 // Config is the configuration of a pool: a set of servers over which load is balanced.
 type Config struct {
 	Name    string
+	Owner   string // A pool keeps nothing of an earlier one with the same name and another owner.
 	Balance balance.Config
 	Limits  shed.Config // These limit the requests and connections in flight on this node.
 	// Check is the health check for each server. If it is nil, no server is checked,

@@ -14,7 +14,7 @@ import (
 func (u *Updater) connOptions(pools []Config) (map[serverGroup]*pool.ConnOptions, error) {
 	made := make(map[serverGroup]*pool.ConnOptions, len(pools))
 	for _, c := range pools {
-		present := u.pools.served[c.Name].presentOptions()
+		present := u.predecessor(&c).presentOptions()
 		for i, own := range c.connections() {
 			now := c.with(own)
 			o, err := now.connOptions(u.opts.Certificates)

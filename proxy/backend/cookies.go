@@ -18,7 +18,7 @@ func (u *Updater) cookieCodecs(pools []Config, keys []sticky.Key) (map[string]*s
 		if c.Persistence == nil {
 			continue
 		}
-		if s := u.pools.served[c.Name]; sameKeys && s != nil && s.config.Persistence != nil && *s.config.Persistence == *c.Persistence {
+		if s := u.predecessor(&c); sameKeys && s != nil && s.config.Persistence != nil && *s.config.Persistence == *c.Persistence {
 			all[c.Name] = s.pool.Sessions.CookieCodec()
 			continue
 		}

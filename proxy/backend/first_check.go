@@ -49,7 +49,7 @@ func (u *Updater) CheckNewServers(ctx context.Context, next *Update, needs map[s
 	}
 	results, awaited := make(chan firstResult), 0
 	for _, c := range next.changed {
-		served := u.pools.served[c.Name]
+		served := u.predecessor(&c)
 		least := max(leastWorking(c, served), needs[c.Name])
 		if c.Check == nil || least == 0 {
 			continue

@@ -41,13 +41,14 @@ func fingerprintOf(c Config) fingerprint {
 	spec := *c.Check
 	spec.TLS = nil // it is derived from the other fields
 	q := struct {
+		Owner     string
 		Spec      string
 		CheckTLS  *tls.ClientConfig
 		TLS       *tls.ClientConfig
 		SendProxy string
 		HTTP2     bool
 		Timing    [4]time.Duration
-	}{Spec: fmt.Sprintf("%#v", spec), CheckTLS: c.CheckTLS, Timing: [...]time.Duration{h.Interval, h.FastInterval, h.DownInterval, h.Timeout}}
+	}{Owner: c.Owner, Spec: fmt.Sprintf("%#v", spec), CheckTLS: c.CheckTLS, Timing: [...]time.Duration{h.Interval, h.FastInterval, h.DownInterval, h.Timeout}}
 	if followsOptions(c) {
 		q.TLS, q.SendProxy, q.HTTP2 = c.TLS, c.SendProxy, c.HTTP2
 	}

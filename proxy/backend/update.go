@@ -80,7 +80,7 @@ func (u *Updater) Commit(next *Update) map[string]*pool.Pool {
 		served[next.all[i].Name] = p.served[next.all[i].Name]
 	}
 	for _, c := range next.changed {
-		s := served[c.Name]
+		s := u.predecessor(&c)
 		if s == nil {
 			s = u.start(c.Name)
 			served[c.Name] = s
@@ -96,7 +96,7 @@ func (u *Updater) Commit(next *Update) map[string]*pool.Pool {
 	}
 	u.checks.apply(next.changed, served, next.probers)
 	for name, s := range p.served {
-		if served[name] == nil {
+		if served[name] != s {
 			s.pool.SetMandate(pool.Mandate{Right: pool.Lapsed}) // No failover would close its connections any more.
 			u.retire(s)
 		}
@@ -107,6 +107,14 @@ func (u *Updater) Commit(next *Update) map[string]*pool.Pool {
 		all[name] = s.pool
 	}
 	return all
+}
+
+// predecessor returns the served pool that c continues, or nil.
+func (u *Updater) predecessor(c *Config) *servedPool {
+	if s := u.pools.served[c.Name]; s != nil && s.config.Owner == c.Owner {
+		return s
+	}
+	return nil
 }
 
 func (next *Update) spec(c Config) pool.Spec {

@@ -327,6 +327,8 @@ func loadNotes(p *pool.Pool) []string {
 // mostRoutes is how many routes are looked at for their conditions. A listener may have thousands.
 const mostRoutes = 200
 
+const ownersOrder = "the platform's routes that name the host come first, then the owner's, then the platform's others"
+
 // explainRoute adds the routes, and where the chosen one sends the request.
 func explainRoute(e *Result, at *frontend.Frontend, r *l7.Simulator) {
 	chosen := e.Request.Route
@@ -347,7 +349,7 @@ func explainRoute(e *Result, at *frontend.Frontend, r *l7.Simulator) {
 		if !r.Routed() {
 			continue // a step has answered before
 		}
-		if len(e.Routes) >= mostRoutes || len(at.Rules) > 10 && route.OtherHost(rule.Match, r.View()) {
+		if len(e.Routes) >= mostRoutes || (len(at.Rules) > 10 || rule.Owner != at.Owner) && route.OtherHost(rule.Match, r.View()) {
 			e.Other++
 			continue
 		}
@@ -356,6 +358,8 @@ func explainRoute(e *Result, at *frontend.Frontend, r *l7.Simulator) {
 		case slices.Contains(e.Request.Guards, i):
 			why = "another route takes the request, but the guards of this one apply too"
 		case why != "":
+		case chosen >= 0 && rule.Owner != at.Rules[chosen].Owner:
+			why = "both match, and " + at.Rules[chosen].Name + " wins: " + ownersOrder
 		case chosen < 0:
 			why = "it matches, but a server could interpret the path as that of another route"
 		default:

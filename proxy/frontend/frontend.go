@@ -196,6 +196,8 @@ type Rule struct {
 	Rewrite      *step.Rewrite // that of Steps, or nil
 	RefusalIndex int           // This many of the first Steps log and trace. They also see requests that a check refuses.
 	Overrides
+	// Identity is like that of [HTTP], for the routes of one owner in another one's listener.
+	Identity []string
 
 	Limits  []*shed.ClientLimiter // Some of the Steps check these limiters.
 	RetryOn []int                 // the statuses of servers for which another server is asked

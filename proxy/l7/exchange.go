@@ -88,7 +88,7 @@ func (x *exchange) begin(req *http1.Request) {
 	}
 	h := &at.HTTP
 	if len(h.Identity) > 0 {
-		req.Fields = slices.DeleteFunc(req.Fields, func(f http1.Field) bool { return namesUser(h, f.Name) })
+		dropIdentity(req, h.Identity)
 	}
 	v.set(req, x)
 	if len(h.Trusted) > 0 && h.Trusts(x.peer.Addr()) {
@@ -123,8 +123,15 @@ func (x *exchange) begin(req *http1.Request) {
 }
 
 // namesUser reports whether a server could take a header field for one that tells it who the user is.
-func namesUser(h *frontend.HTTP, name []byte) bool {
-	return slices.ContainsFunc(h.Identity, func(identity string) bool { return http1.SameVariable(identity, name) })
+func namesUser(identity []string, name []byte) bool {
+	return slices.ContainsFunc(identity, func(own string) bool { return http1.SameVariable(own, name) })
+}
+
+// dropIdentity removes those fields from a request, and reports whether it had any.
+func dropIdentity(req *http1.Request, identity []string) bool {
+	had := len(req.Fields)
+	req.Fields = slices.DeleteFunc(req.Fields, func(f http1.Field) bool { return namesUser(identity, f.Name) })
+	return len(req.Fields) < had
 }
 
 func hasUnderscore(req *http1.Request) bool {

@@ -13,6 +13,12 @@ import (
 func (x *exchange) route() {
 	v := &x.w.view
 	d, rule, fine := x.frontend.Decide(v)
+	if rule != nil && len(rule.Identity) > 0 && dropIdentity(v.req, rule.Identity) {
+		// A forged header must not choose the route, and an owner must not hide a header from the platform's guards.
+		demanded := d.Checks
+		d, rule, fine = x.frontend.Decide(v)
+		d = d.WithChecks(demanded)
+	}
 	if !fine {
 		x.fail(400, reason.MalformedRequest)
 		return

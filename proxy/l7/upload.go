@@ -150,13 +150,17 @@ func (u *upload) filterTrailer(trailer []http1.Field) []http1.Field {
 	if p := u.x.steps.effects; p != nil {
 		edits = p.requestEdits
 	}
+	var guest []string
+	if u.x.rule != nil {
+		guest = u.x.rule.Identity
+	}
 	h := &u.x.frontend.HTTP
-	if len(trailer) == 0 || len(edits)+len(h.Identity) == 0 {
+	if len(trailer) == 0 || len(edits)+len(h.Identity)+len(guest) == 0 {
 		return trailer
 	}
 	var kept []http1.Field
 	for _, f := range trailer {
-		if !edits.Drops(f.Name) && !namesUser(h, f.Name) {
+		if !edits.Drops(f.Name) && !namesUser(h.Identity, f.Name) && !namesUser(guest, f.Name) {
 			kept = append(kept, f)
 		}
 	}

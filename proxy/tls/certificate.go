@@ -65,7 +65,7 @@ func (e *entry) at(now time.Time) *tls.Certificate {
 
 // same reports whether two certificates give the same entry. It takes no time if they share their texts.
 func (c Certificate) same(other Certificate) bool {
-	return c.Name == other.Name && c.Renewed == other.Renewed && bytes.Equal(c.Chain, other.Chain) && bytes.Equal(c.Key, other.Key) && bytes.Equal(c.OCSP, other.OCSP) &&
+	return c.Name == other.Name && c.Owner == other.Owner && c.Renewed == other.Renewed && bytes.Equal(c.Chain, other.Chain) && bytes.Equal(c.Key, other.Key) && bytes.Equal(c.OCSP, other.OCSP) &&
 		slices.Equal(c.Expected, other.Expected) && slices.EqualFunc(c.Others, other.Others, Certificate.same)
 }
 

@@ -11,6 +11,7 @@ import (
 // Certificate is a certificate chain and its private key.
 type Certificate struct {
 	Name  string
+	Owner string // A listener's default certificates all have the owner of its first one.
 	Chain []byte // PEM, the leaf first
 	Key   []byte // PEM: PKCS #8, PKCS #1 or SEC 1
 	OCSP  []byte // a DER response to staple; empty: none

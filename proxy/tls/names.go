@@ -60,7 +60,7 @@ func newNames(entries []*entry) *names {
 			list = n.wildcard[domain]
 		}
 		for _, e := range list {
-			if e != first {
+			if e != first && e.from.Owner == first.from.Owner {
 				n.fallback = append(n.fallback, e)
 			}
 		}

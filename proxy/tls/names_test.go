@@ -134,3 +134,13 @@ func TestLookupAllocatesNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOwnersCertificateIsNeverADefault(t *testing.T) {
+	root := newAuthority("Root")
+	owned := root.server("b", newP256(), "a.example")
+	owned.Owner = "shop"
+	n := newNames([]*entry{must(parse(root.server("a", newP256(), "a.example"))), must(parse(owned))})
+	if got := n.lookup("unknown.example"); len(got) != 1 || got[0].name != "a" {
+		t.Errorf("%d certificates are defaults, and the first is %s", len(got), got[0].name)
+	}
+}

@@ -3,6 +3,7 @@ package route
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"maps"
 	"runtime"
 	"slices"
@@ -31,7 +32,21 @@ func compile(rules []Rule, listed bool) (*Table, error) {
 	if err := v.errs.Err(); err != nil {
 		return nil, err
 	}
-	d := newDraft(len(rules))
+	if slices.ContainsFunc(rules, func(r Rule) bool { return r.Owner != "" }) {
+		return compileShared(rules, listed)
+	}
+	d := drafted(slices.All(rules), len(rules), listed)
+	if err := d.errs.Err(); err != nil {
+		return nil, err
+	}
+	t := d.table()
+	t.rules = rules
+	return t, nil
+}
+
+// drafted returns the draft of n valid rules, with an error for each that can never match.
+func drafted(rules iter.Seq2[int, Rule], n int, listed bool) *draft {
+	d := newDraft(n)
 	d.listed = listed
 	for i, r := range rules {
 		d.add(i, r)
@@ -41,12 +56,7 @@ func compile(rules []Rule, listed bool) (*Table, error) {
 	} else {
 		d.checkShadowed()
 	}
-	if err := d.errs.Err(); err != nil {
-		return nil, err
-	}
-	t := d.table()
-	t.rules = rules
-	return t, nil
+	return d
 }
 
 // draft collects the rules from which a Table is made.

@@ -6,6 +6,8 @@ import "net/netip"
 // everything; all others must match. For Hosts, Methods and Sources, one
 // element must match; for Headers, Cookies and Query, every element must.
 type Rule struct {
+	// Owner is empty unless the rule is in another owner's listener; see the package's comment, "Owners". It then needs Hosts.
+	Owner string
 	// Hosts are exact names, or wildcards such as *.example.com, which match
 	// one or more labels. Case and a final dot do not matter. IPv6 addresses
 	// are written in brackets.

@@ -23,6 +23,9 @@ type Check struct {
 
 // Decide is like Find, but also applies the guards of the other rules. It allocates only for Checks and Path.
 func (t *Table) Decide(r Request) Decision {
+	if t.sharing != nil {
+		return t.sharing.decide(r)
+	}
 	h, path := t.host(r.Host()), r.Path()
 	usual := plain(path) || string(path) == "*"
 	rule, why := t.findAt(h, path, usual, r)
@@ -40,6 +43,9 @@ func (t *Table) Decide(r Request) Decision {
 // Reach extends a decision for a request that turns out to ask for another path, such as the index file of a directory.
 // The path is decoded. Only rules that single out that path count: a refusal of everything else does not.
 func (t *Table) Reach(r Request, d Decision, path []byte) Decision {
+	if t.sharing != nil {
+		return t.sharing.extend(r, d, path, false)
+	}
 	if !t.guarded || d.Rule != None && t.rules[d.Rule].PathKind == Exact { // Such a rule names its one resource.
 		return d
 	}

@@ -113,6 +113,16 @@
 // paths. If a server that does not decode the path would be behind another guard, it gets the path decoded. If one
 // that takes the a of //a/b for a host would, it gets /a/b.
 //
+// # Owners
+//
+// The rules of each Owner form a table of their own, and so do those without one, which are the platform's. A request
+// meets the rules of at most one owner: the one with the most specific host for it. The platform's table alone decides
+// if one of its rules with a host matches, or if none of the owner's does.
+//
+// Otherwise the owner's table decides, and the guard of every rule of the platform that matches applies too, also to a
+// rewritten path. There are no exceptions to these, since the platform has written its exceptions for its own servers.
+// Only a refusal without any condition does not apply: it is for unknown hosts.
+//
 // # Cost
 //
 // An exact host is found by one hash look-up. If there is none, wildcards are

@@ -78,6 +78,9 @@ func (a *Access) coversAll(g Guard) bool {
 
 // With returns a table of the same rules with these guards and this normalization.
 func (t *Table) With(a Access) *Table {
+	if t.sharing != nil {
+		return t.sharing.with(a)
+	}
 	other := *t
 	other.access = a
 	if other.guarded = !a.coversAll(Guard{}); other.guarded {

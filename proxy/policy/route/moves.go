@@ -38,11 +38,17 @@ func (r *Rule) namesPath() bool { return r.Path != "" && (r.PathKind != Prefix |
 
 // Watches reports whether a rule rewrites paths in such a way that [Table.Move] must see them.
 func (t *Table) Watches(rule int) bool {
+	if t.sharing != nil {
+		return rule != None && t.sharing.watches(rule)
+	}
 	return t.moves != nil && rule != None && t.moves.watched[rule]
 }
 
 // Move extends a decision by the guards of the path to which its rule rewrites the request.
 func (t *Table) Move(r Request, d Decision, path []byte) Decision {
+	if t.sharing != nil {
+		return t.sharing.extend(r, d, path, true)
+	}
 	i := t.inquire(t.host(r.Host()), r, d)
 	i.moved = true
 	if plain(path) {

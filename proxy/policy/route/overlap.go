@@ -61,7 +61,7 @@ func (i *inquiry) eachOverlap(taken int, path []byte, visit func(rule int)) {
 	h := o.guarded.host(r.Host())
 	try := func(e entry, _ rank) {
 		rule := int(e.rule)
-		if rule != taken && e.condition.matches(r, repeated) && !i.inside(taken, rule) && !i.excepted(rule, path) {
+		if rule != taken && e.condition.matches(r, repeated) && (i.t.absolute || !i.inside(taken, rule) && !i.excepted(rule, path)) {
 			visit(rule)
 		}
 	}

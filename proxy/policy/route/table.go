@@ -35,6 +35,8 @@ func (r Reason) String() string {
 // Hosts, labels and nodes are referred to by their indexes in these slices.
 // Index 0 means none, except for labels, where it is the root.
 type Table struct {
+	sharing *sharing // If it is not nil, the rules have several owners, and all other fields are empty.
+
 	listed   bool // the first rule that matches applies
 	rules    []Rule
 	hosts    []host
@@ -54,6 +56,7 @@ type Table struct {
 	repeatable   []repeatable // the names whose values rules test
 	testsTexts   bool         // A rule has a When, whose variables keep their percent-encoding.
 	testsMethods bool
+	absolute     bool      // No rule is an exception to a guard.
 	moves        *moves    // nil: no rewritten path can reach a guard
 	overlaps     *overlaps // nil: the order is listed, or no rule has a guard of its own
 }
@@ -107,6 +110,7 @@ type scratch struct{ a, b [maxNormal]byte }
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
 // Find returns the index of the rule that matches a request best, or None and the reason. It ignores guards.
+// It is not for rules with an Owner.
 func (t *Table) Find(r Request) (int, Reason) {
 	path := r.Path()
 	return t.findAt(t.host(r.Host()), path, plain(path) || string(path) == "*", r)

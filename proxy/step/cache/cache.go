@@ -21,6 +21,7 @@ import (
 // Step is the cache of one route.
 type Step struct {
 	config.Cache
+	Owner     string // that of the route
 	Partition string // It identifies the route with its present settings. No other route gets its responses.
 	// Known says that the proxy knows who the users of the route are. Its responses are then treated as those
 	// to requests with Authorization.
@@ -36,8 +37,11 @@ type Step struct {
 // New returns the cache of a route of a listener.
 func New(l *config.Listener, r *config.Route) *Step {
 	auth := cmp.Or(r.Auth, l.Auth)
+	if r.Owner != l.Owner && l.Auth != nil && *l.Auth.Enabled { // The route cannot replace it.
+		auth = l.Auth
+	}
 	return &Step{
-		Cache: *r.Cache, Partition: partitionName(l.Name, r),
+		Cache: *r.Cache, Owner: r.Owner, Partition: partitionName(l.Name, r),
 		Known:        auth != nil && *auth.Enabled || l.TLS != nil && l.TLS.ClientAuth != config.ClientAuthNone,
 		BySentTarget: r.FastCGI != nil || r.UWSGI != nil, Changed: replace.ChangedTypes(r),
 	}
@@ -71,7 +75,7 @@ func (s *Step) Request(r step.Request) step.Result { return s.request(r, time.No
 func (s *Step) request(r step.Request, until time.Time) step.Result {
 	store := s.Store.orShared()
 	if method := string(r.Method()); method != "GET" && method != "HEAD" {
-		return store.watchWrite(r, s.Partition)
+		return store.watchWrite(r, s.Owner, s.Partition)
 	}
 	q := read(r, s)
 	if q.foreign {

@@ -90,7 +90,7 @@ func (st *Store) find(s *Step, r step.Request, key []byte, q *query, now time.Ti
 	p := st.pages[string(key)]
 	if p != nil {
 		if p.target != string(r.Target()) && len(p.names) < maxNames { // A rewrite leads several targets to this page.
-			st.name(p, resourceOf("", originOf(r), string(r.Target())))
+			st.name(p, resourceOf(s.Owner, originOf(r), string(r.Target())))
 		}
 		c = p.candidates(q, now)
 	}
@@ -138,7 +138,7 @@ func (st *Store) find(s *Step, r step.Request, key []byte, q *query, now time.Ti
 func (st *Store) newPage(s *Step, r step.Request, key string, q *query) *page {
 	p := &page{key: key, of: routeOf(r.Names()), host: string(r.Host()), target: string(r.Target())}
 	st.pages[key] = p
-	st.name(p, resourceOf("", originOf(r), p.target))
+	st.name(p, resourceOf(s.Owner, originOf(r), p.target))
 	st.name(p, resourceOf(s.Partition, originOf(r), string(q.onward.Target)))
 	return p
 }

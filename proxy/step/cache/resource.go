@@ -30,10 +30,10 @@ type resource uint64
 
 var resourceSeed = maphash.MakeSeed()
 
-// resourceOf returns the resource of a target. Without a partition, that is a target as clients know it. Otherwise it is a target
-// as the servers of that route know it.
-func resourceOf(partition string, o origin, target string) resource {
-	return resource(maphash.Comparable(resourceSeed, [...]string{partition, o.host, o.port, clean(target)}))
+// resourceOf returns the resource of a target. Within an owner, that is a target as clients know it. Within a partition, it is
+// a target as the servers of that route know it.
+func resourceOf(within string, o origin, target string) resource {
+	return resource(maphash.Comparable(resourceSeed, [...]string{within, o.host, o.port, clean(target)}))
 }
 
 // maxNames bounds the names of a page. Clients can make up any number of them if a route removes the query.

@@ -10,35 +10,36 @@ import (
 
 // Invalidator is the step for a route that has no cache, but whose requests may change what other routes have stored.
 type Invalidator struct {
+	Owner string // Only the responses of this owner's routes are invalidated.
 	Store *Store // nil: the shared store of the process
 }
 
 // Request implements [step.Step].
 func (v *Invalidator) Request(r step.Request) step.Result {
-	return v.Store.orShared().watchWrite(r, "")
+	return v.Store.orShared().watchWrite(r, v.Owner, "")
 }
 
 // watchWrite lets a request with an unsafe method invalidate stored responses once it has succeeded (section 4.4). partition is
 // empty if the request's route has no cache.
-func (st *Store) watchWrite(r step.Request, partition string) step.Result {
+func (st *Store) watchWrite(r step.Request, owner, partition string) step.Result {
 	switch string(r.Method()) {
 	case "GET", "HEAD", "OPTIONS", "TRACE", "PROPFIND", "REPORT", "SEARCH", "QUERY": // IANA registers these as safe.
 		return step.Result{}
 	}
 	public := r.Origin()
 	return step.Result{Responder: &write{
-		store: st, partition: partition, origin: originOf(r), public: newOrigin(string(public.Host), string(public.Port)),
+		store: st, owner: owner, partition: partition, origin: originOf(r), public: newOrigin(string(public.Host), string(public.Port)),
 		target: string(r.Target()), onward: string(r.Onward().Target),
 	}}
 }
 
 // write is a request that may change a resource.
 type write struct {
-	store          *Store
-	partition      string
-	origin         origin
-	public         origin // It differs from origin if a trusted proxy in front has replaced the host.
-	target, onward string // as the client has sent it, and as the server gets it
+	store            *Store
+	owner, partition string
+	origin           origin
+	public           origin // It differs from origin if a trusted proxy in front has replaced the host.
+	target, onward   string // as the client has sent it, and as the server gets it
 }
 
 // Response implements [step.Responder].
@@ -80,7 +81,7 @@ func (w *write) invalidateLocations(fields []http1.Field) []http1.Field {
 }
 
 func (w *write) invalidate(target, onward string) {
-	w.store.changed(resourceOf("", w.origin, target))
+	w.store.changed(resourceOf(w.owner, w.origin, target))
 	if w.partition != "" {
 		w.store.changed(resourceOf(w.partition, w.origin, onward))
 	}

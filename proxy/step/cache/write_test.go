@@ -111,3 +111,15 @@ func TestALocationMayHaveTheHostThatATrustedProxyReports(t *testing.T) {
 		t.Errorf("the cache still answers %q", got)
 	}
 }
+
+func TestAWriteInvalidatesOnlyItsOwnersResponses(t *testing.T) {
+	for owner, want := range map[string]bool{"shop": true, "blog": false} {
+		s := newStep()
+		s.Owner = "shop"
+		respond(t, s.Request(asks(t, "GET /page")), "200 OK", "Cache-Control: max-age=60")
+		completeWrite(t, (&Invalidator{Owner: owner, Store: s.Store}).Request(asks(t, "PUT /page")), 200)
+		if gone := s.Request(asks(t, "GET /page")).Content == nil; gone != want {
+			t.Errorf("after a write through a route of %s, the page is gone: %t", owner, gone)
+		}
+	}
+}

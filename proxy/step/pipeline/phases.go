@@ -30,9 +30,11 @@ func (r *route) steps() (all []step.Step) {
 		gateway = step.NewGateway(r.Route, files.Disk{})
 	}
 	phases := []phase{
-		{r.shared.tracing != nil, r.tracing},   // first, so that the spans cover all other steps
+		{r.shared.tracing != nil, r.tracing}, // first, so that the spans cover all other steps
+		{r.guest() && r.Auth != nil, func() step.Step { return r.shared.auth }},
 		{r.index >= 0 || r.forwards(), r.auth}, // Without a route and a pool, a request gets a redirect to HTTPS, or 404.
 		{len(r.LogFields) > 0, func() step.Step { return step.NewLogFields(r.Route) }},
+		{r.guest() && r.WAF != nil && r.serves(), func() step.Step { return r.shared.waf }},
 		{r.serves(), r.waf}, // after auth and limits, which are cheaper
 		{r.Bandwidth != nil, func() step.Step { return (*step.Bandwidth)(r.Bandwidth) }},
 
@@ -48,8 +50,8 @@ func (r *route) steps() (all []step.Step) {
 		{r.Respond != nil, r.respond},
 		{r.serves(), r.compress}, // after all steps that change a response, and before files, which answers
 		{r.Files != nil, func() step.Step { return files.New(r.Route) }},
-		{r.Cache == nil && r.forwards(), func() step.Step { return r.shared.invalidator }}, // Writes remove what other routes have cached.
-		{gateway != nil, gateway.ScriptPath},                                               // before the cache, which would otherwise answer without the script's guards
+		{r.Cache == nil && r.forwards(), r.invalidator}, // Writes remove what other routes have cached.
+		{gateway != nil, gateway.ScriptPath},            // before the cache, which would otherwise answer without the script's guards
 		{r.Cache != nil, func() step.Step { return cache.New(r.shared.listener, r.Route) }},
 		{gateway != nil, func() step.Step { return gateway }}, // after the cache, so that a cached response needs no look at the disk
 	}
@@ -72,6 +74,11 @@ type route struct {
 	shared *shared
 	index  int // This is its position in the listener, or -1 for the requests that match no route.
 }
+
+// guest reports whether the route is in another owner's listener. Its auth and WAF then add to the listener's.
+func (r *route) guest() bool { return r.Owner != r.shared.listener.Owner }
+
+func (r *route) invalidator() step.Step { return r.shared.invalidators[r.Owner] }
 
 // forwards reports whether the route sends requests to servers.
 func (r *route) forwards() bool { return r.Pool != "" || len(r.Split) > 0 }

@@ -2,8 +2,6 @@
 package pipeline
 
 import (
-	"slices"
-
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/step/auth"
@@ -20,6 +18,8 @@ type Listener struct {
 
 	Pages    map[int]step.Page // These are the listener's error pages. Compression recognizes their bodies by address.
 	Identity []string          // Servers learn the user from these headers, so no client may send them on any route.
+	// GuestIdentity has the same for the routes of each other owner, which must not remove headers from the requests of others.
+	GuestIdentity map[string][]string
 }
 
 // New makes the steps of an HTTP listener. l must be valid and have all defaults. tracing may be nil.
@@ -28,8 +28,17 @@ func New(l *config.Listener, tracing *config.Tracing) Listener {
 	out := Listener{Pages: step.NewPages(l.ErrorPages), Identity: auth.AppendIdentity(nil, l.Auth), Routes: make([][]step.Step, len(l.Routes))}
 	out.Unrouted = (&route{Route: unrouted(l), shared: s, index: -1}).steps()
 	for i := range l.Routes {
-		out.Routes[i] = (&route{Route: &l.Routes[i], shared: s, index: i}).steps()
-		out.Identity = auth.AppendIdentity(out.Identity, l.Routes[i].Auth)
+		r := &route{Route: &l.Routes[i], shared: s, index: i}
+		out.Routes[i] = r.steps()
+		switch {
+		case !r.guest():
+			out.Identity = auth.AppendIdentity(out.Identity, r.Auth)
+		case r.Auth != nil:
+			if out.GuestIdentity == nil {
+				out.GuestIdentity = map[string][]string{}
+			}
+			out.GuestIdentity[r.Owner] = auth.AppendIdentity(out.GuestIdentity[r.Owner], r.Auth)
+		}
 	}
 	if l.RequestID != "" { // It is first, so that every response has the ID, whichever step produces it.
 		out.Steps = append(out.Steps, step.Identify{})
@@ -55,7 +64,7 @@ func RefusalIndex(steps []step.Step) int {
 
 // unrouted describes, as a route, what a listener does with requests that match none.
 func unrouted(l *config.Listener) *config.Route {
-	r := &config.Route{Pool: l.Pool}
+	r := &config.Route{Owner: l.Owner, Pool: l.Pool}
 	if to := l.RedirectHTTPS; to != nil {
 		r.Redirect = &config.Redirect{Status: to.Status, Scheme: "https"}
 		if to.Port != 443 {
@@ -71,8 +80,10 @@ type shared struct {
 	tracing  *config.Tracing
 
 	// All routes without settings of their own use these steps, and so share their caches and connections. Each may be nil.
-	auth, waf, invalidator step.Step
-	compress               *compress.Step
+	auth, waf step.Step
+	compress  *compress.Step
+
+	invalidators map[string]step.Step // for the owners that have a route with a cache
 
 	// The phases collect the bodies that the proxy itself sends.
 	bodies       [][]byte
@@ -81,8 +92,11 @@ type shared struct {
 
 func newShared(l *config.Listener, tracing *config.Tracing) *shared {
 	s := &shared{listener: l, tracing: tracing, auth: auth.New(l.Auth), waf: newWAF(l.WAF, "waf"), compress: newCompress(l.Compress)}
-	if slices.ContainsFunc(l.Routes, func(r config.Route) bool { return r.Cache != nil }) {
-		s.invalidator = &cache.Invalidator{}
+	s.invalidators = map[string]step.Step{}
+	for i := range l.Routes {
+		if r := &l.Routes[i]; r.Cache != nil && s.invalidators[r.Owner] == nil {
+			s.invalidators[r.Owner] = &cache.Invalidator{Owner: r.Owner}
+		}
 	}
 	return s
 }
