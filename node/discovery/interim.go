@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/node/statefile"
 	"github.com/pharos-lb/pharos/proxy"
@@ -60,8 +61,10 @@ func (l *Locator) bridge(d fsm.Desired, running *fsm.Desired) {
 			next[pool] = servers
 		}
 	}
+	index := d.Snapshot.Config.Index()
 	for _, pool := range unread(d) {
-		if i := slices.IndexFunc(l.served, func(p backend.Config) bool { return p.Name == pool }); i >= 0 && !slices.Contains(waiting, pool) {
+		continued := func(p backend.Config) bool { return p.Name == pool && p.Owner == index.Pool(pool).Owner }
+		if i := slices.IndexFunc(l.served, continued); i >= 0 && !slices.Contains(waiting, pool) {
 			for _, s := range l.served[i].Servers {
 				next[pool] = append(next[pool], interimServer(s))
 			}
@@ -78,8 +81,12 @@ func (i Interim) fill(pc proxy.Config, d fsm.Desired) proxy.Config {
 	for _, pool := range unread(d) {
 		at := slices.IndexFunc(pc.Pools, func(p backend.Config) bool { return p.Name == pool })
 		pc.Pools[at].Servers = nil
+		owner := pc.Pools[at].Owner
+		grant := d.Snapshot.Config.Grant(owner)
 		for _, s := range i[pool] {
-			pc.Pools[at].Servers = append(pc.Pools[at].Servers, backend.Server(s))
+			if owner == config.Platform || within(grant, s.Address.Addr()) && (!s.CheckAddress.IsValid() || within(grant, s.CheckAddress)) {
+				pc.Pools[at].Servers = append(pc.Pools[at].Servers, backend.Server(s))
+			}
 		}
 	}
 	return pc

@@ -38,6 +38,9 @@ type Locator struct {
 	postponed  bool               // a state waits for answers: see Prefetch
 	prefetched []resolve.Question // its questions that the running configuration does not have
 
+	// Wanted are pools that wait to be applied. Their names are followed too, so that no later state waits for them.
+	Wanted []config.Pool
+
 	pools []config.Pool        // These are the pools of the last call of questions.
 	asked [][]resolve.Question // These are the questions of each of them.
 }
@@ -85,7 +88,7 @@ func (l *Locator) Locate(pc proxy.Config, d fsm.Desired, running *fsm.Desired) p
 	if running != nil {
 		old = l.questions(running.Snapshot.Config.Pools)
 	}
-	questions := slices.Concat(l.questions(c.Pools), old, l.prefetched)
+	questions := slices.Concat(l.questions(c.Pools), old, l.prefetched, QuestionsOf(config.Config{Pools: l.Wanted}))
 	l.bridge(d, running)
 	all := len(questions)
 	questions = slices.DeleteFunc(questions, ofRows)

@@ -24,7 +24,7 @@ func Locate(pc proxy.Config, c config.Config, source Source) proxy.Config {
 			continue
 		}
 		pc.Pools[i].Servers = nil
-		configured := c.Pools[i].AllServers()
+		configured, source := c.Pools[i].AllServers(), For(p.Owner, c, source)
 		for j, s := range p.Servers {
 			if questions := CheckQuestions(c.Pools[i], configured[j]); len(questions) > 0 {
 				if s.CheckAddress = FirstAddress(questions, source); !s.CheckAddress.IsValid() {

@@ -113,7 +113,7 @@ func (f Handler) order(o injection.FaultOrder) (injection.Break, error) {
 	}
 	b.Addresses = addressesOf(f.Members(), f.Self.Name, o.From)
 	if len(o.Servers) > 0 {
-		b.Backends, err = backendsOf(f.View().Config.Pools, discovery.SourcesOf(f.Names, f.View().Desired.Rows, nil), o.Servers, o.Kind == injection.ServerError)
+		b.Backends, err = backendsOf(f.View().Config, discovery.SourcesOf(f.Names, f.View().Desired.Rows, nil), o.Servers, o.Kind == injection.ServerError)
 	}
 	return b, err
 }
@@ -121,9 +121,9 @@ func (f Handler) order(o injection.FaultOrder) (injection.Break, error) {
 // backendsOf returns the addresses of servers, which are named as pool/name. inTheirPlace
 // means that the drill answers in place of the servers. That is not possible for servers that
 // use TLS, since it has no certificate.
-func backendsOf(pools []config.Pool, source discovery.Source, names []string, inTheirPlace bool) ([]netip.AddrPort, error) {
+func backendsOf(c config.Config, source discovery.Source, names []string, inTheirPlace bool) ([]netip.AddrPort, error) {
 	found := map[string][]netip.AddrPort{}
-	for _, p := range pools {
+	for _, p := range c.Pools {
 		for _, s := range p.AllServers() {
 			name := p.Name + "/" + s.Name
 			if inTheirPlace && p.ConnectionTo(s).TLS != nil && slices.Contains(names, name) {
@@ -136,7 +136,7 @@ func backendsOf(pools []config.Pool, source discovery.Source, names []string, in
 				found[name] = []netip.AddrPort{a}
 				continue
 			}
-			found[name] = discovery.Addresses(p, s, source)
+			found[name] = discovery.Addresses(p, s, discovery.For(p.Owner, c, source))
 		}
 	}
 	var out []netip.AddrPort

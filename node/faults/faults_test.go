@@ -87,28 +87,28 @@ func TestBackendsOf(t *testing.T) {
 		{Name: "app", Servers: []config.Server{{Name: "app1", Address: config.EndpointAt(first)}, {Name: "app2", Address: config.EndpointAt(second)}, {Name: "named", Address: "app.internal:80"}}},
 		{Name: "canary", Servers: []config.Server{{Name: "app1", Address: config.EndpointAt(second)}}},
 	}
-	got, err := backendsOf(pools, nodetest.Book{"app.internal": {"10.0.21.3", "10.0.21.4"}}, []string{"canary/app1", "app/app1", "app/app2"}, true)
+	got, err := backendsOf(config.Config{Pools: pools}, nodetest.Book{"app.internal": {"10.0.21.3", "10.0.21.4"}}, []string{"canary/app1", "app/app1", "app/app2"}, true)
 	if len(got) != 2 || got[0] != second || got[1] != first || err != nil {
 		t.Errorf("%v, %v: want each address once", got, err)
 	}
-	if _, err := backendsOf(pools, nodetest.Book{"app.internal": {"10.0.21.3", "10.0.21.4"}}, []string{"app1"}, false); err == nil || !strings.Contains(err.Error(), `no server "app1"`) {
+	if _, err := backendsOf(config.Config{Pools: pools}, nodetest.Book{"app.internal": {"10.0.21.3", "10.0.21.4"}}, []string{"app1"}, false); err == nil || !strings.Contains(err.Error(), `no server "app1"`) {
 		t.Errorf("a name without its pool: %v", err)
 	}
-	if got, err := backendsOf(pools, nodetest.Book{"app.internal": {"10.0.21.3", "10.0.21.4"}}, []string{"app/named"}, false); len(got) != 2 || err != nil {
+	if got, err := backendsOf(config.Config{Pools: pools}, nodetest.Book{"app.internal": {"10.0.21.3", "10.0.21.4"}}, []string{"app/named"}, false); len(got) != 2 || err != nil {
 		t.Errorf("%v, %v: want both addresses of the name", got, err)
 	}
 	pools[0].TLS = &config.PoolTLS{}
-	if _, err := backendsOf(pools, nodetest.Book{"app.internal": {"10.0.21.3", "10.0.21.4"}}, []string{"app/app1"}, true); err == nil || !strings.Contains(err.Error(), "app/app1 uses TLS") {
+	if _, err := backendsOf(config.Config{Pools: pools}, nodetest.Book{"app.internal": {"10.0.21.3", "10.0.21.4"}}, []string{"app/app1"}, true); err == nil || !strings.Contains(err.Error(), "app/app1 uses TLS") {
 		t.Errorf("answers in the place of a server with a certificate: %v", err)
 	}
-	if _, err := backendsOf(pools, nodetest.Book{"app.internal": {"10.0.21.3", "10.0.21.4"}}, []string{"app/app1"}, false); err != nil {
+	if _, err := backendsOf(config.Config{Pools: pools}, nodetest.Book{"app.internal": {"10.0.21.3", "10.0.21.4"}}, []string{"app/app1"}, false); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestADrillRefusesAUnixSocket(t *testing.T) {
 	pool := config.Config{Pools: []config.Pool{{Name: "web", Servers: []config.Server{{Name: "app", Address: "unix:/run/app.sock"}}}}}.Effective().Pools[0]
-	if _, err := backendsOf([]config.Pool{pool}, nil, []string{"web/app"}, false); err == nil || !strings.Contains(err.Error(), "unix socket") {
+	if _, err := backendsOf(config.Config{Pools: []config.Pool{pool}}, nil, []string{"web/app"}, false); err == nil || !strings.Contains(err.Error(), "unix socket") {
 		t.Errorf("a drill that breaks it: %v", err)
 	}
 }

@@ -22,7 +22,7 @@ func withNames(out *pharosv1.NodeStatusResponse, c config.Config, source discove
 	}
 	for _, p := range c.Pools {
 		if status := of[p.Name]; status != nil && len(discovery.QuestionsOf(config.Config{Pools: []config.Pool{p}})) > 0 {
-			status.Servers = byName(p, status.Servers, source)
+			status.Servers = byName(p, status.Servers, discovery.For(p.Owner, c, source))
 		}
 	}
 	return out
