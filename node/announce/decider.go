@@ -59,6 +59,7 @@ type snapshot struct {
 	accepting map[string]bool                // by listener; only listeners that the proxy serves
 	pools     map[string]*backend.PoolStatus // by name
 	shortage  shortage
+	starting  bool // see ownersPatience
 }
 
 func newSnapshot(f *Facts) *snapshot {
@@ -98,7 +99,7 @@ func (d *Decider) NoteRestart() { d.absence.restarted.Store(true) }
 // addresses of a VIP, so they share one gate.
 func (d *Decider) Step(f *Facts, now time.Time) {
 	s, vips := newSnapshot(f), f.Running.Snapshot.Config.VIPs
-	d.shortfalls = s.shortage.told
+	d.shortfalls, s.starting = s.shortage.told, now.Before(f.Started.Add(ownersPatience))
 	if len(f.Others) == 0 && len(s.shortage.missed) > 0 {
 		sessions := f.Sessions()
 		if len(sessions) > 0 && !slices.ContainsFunc(sessions, func(s bgp.SessionStatus) bool { return s.Established }) {

@@ -180,7 +180,9 @@ func (s *snapshot) observeVIP(v config.VIP) Observation {
 	listed := map[string]bool{}
 	for _, l := range s.listeners[v.Name] {
 		for _, name := range l.Pools() {
-			if p := s.pools[name]; p != nil && !listed[name] && o.see(p) {
+			switch p := s.pools[name]; {
+			case p == nil || listed[name]:
+			case (s.Needs.counts(v.Name, s.Needs.owners[name]) || s.starting && !p.Checked) && o.see(p):
 				listed[name] = true
 			}
 		}
@@ -209,6 +211,10 @@ func (s *snapshot) observeAddress(o Observation, v config.VIP, a netip.Addr) Obs
 	served := 0
 	for _, l := range s.listeners[v.Name] {
 		o.Listeners++
+		if !s.Needs.counts(v.Name, l.Owner) {
+			served++
+			continue
+		}
 		if !s.accepts(&o, l, a) {
 			continue
 		}

@@ -19,6 +19,8 @@ import (
 type Needs struct {
 	vips     map[string][]member.Need // A VIP has those of its whole group.
 	all      []member.Need            // each need once
+	sole     map[string]string        // see SoleOwners
+	owners   map[string]string        // by pool
 	Connects map[string]bool          // the pools whose servers get TCP connections at their own addresses
 	NATted   map[string]string        // those without a health check that the kernel forwards to, by listener
 }
@@ -27,12 +29,11 @@ type Needs struct {
 func NeedsOf(d *fsm.Desired) Needs {
 	c := &d.Snapshot.Config
 	n := Needs{vips: make(map[string][]member.Need, len(c.VIPs)), Connects: map[string]bool{}, NATted: map[string]string{}}
-	type unit struct{ group, vip string }
-	unitOf := func(v *config.VIP) unit {
-		if v.Group != "" {
-			return unit{group: v.Group}
+	if n.sole = SoleOwners(c); len(c.Owners) > 0 {
+		n.owners = make(map[string]string, len(c.Pools))
+		for i := range c.Pools {
+			n.owners[c.Pools[i].Name] = c.Pools[i].Owner
 		}
-		return unit{vip: v.Name}
 	}
 	vips := make(map[string]*config.VIP, len(c.VIPs))
 	for i := range c.VIPs {
@@ -47,7 +48,9 @@ func NeedsOf(d *fsm.Desired) Needs {
 		}
 		connects := l.Protocol != config.ProtocolUDP && (!l.InKernel() || cmp.Or(l.Forward.Mode, config.ForwardNAT) == config.ForwardNAT)
 		for _, pool := range l.Pools() {
-			units[unitOf(v)] = append(units[unitOf(v)], member.Need{Pool: pool}, member.Need{Pool: pool, MinHealthy: v.MinHealthy})
+			if n.counts(v.Name, n.owners[pool]) {
+				units[unitOf(v)] = append(units[unitOf(v)], member.Need{Pool: pool}, member.Need{Pool: pool, MinHealthy: v.MinHealthy})
+			}
 			n.Connects[pool] = n.Connects[pool] || connects
 		}
 		if !connects || !l.InKernel() {

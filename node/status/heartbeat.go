@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/member"
 	"github.com/pharos-lb/pharos/node/announce"
@@ -22,7 +23,7 @@ func (r *Reporter) Heartbeat() member.Meta {
 	status := withARP(describeVIPs(v, sessions), held)
 	m := member.Meta{
 		Control: r.Self.Address, Addresses: texts(r.Self.Addresses),
-		Ready: ready(status), Draining: status.Draining, AppliedVersion: status.AppliedVersion, Load: loadPerCore(), Memory: r.Memory,
+		Ready: ready(withoutOwnersVIPs(status, v)), Draining: status.Draining, AppliedVersion: status.AppliedVersion, Load: loadPerCore(), Memory: r.Memory,
 		Revision: v.Revision, Shortfalls: new(v.Shortfalls),
 	}
 	if r.Store.Outdated() != nil {
@@ -31,6 +32,15 @@ func (r *Reporter) Heartbeat() member.Meta {
 	m.LogFailed = r.Store.Failure() != nil
 	addUnwell(&m, v, held, announce.Carriers(sessions))
 	return m
+}
+
+// withoutOwnersVIPs removes from a status the closed VIPs that only one owner uses. An owner must not be able to make a
+// node unready, which would stop the platform's drills and upgrades.
+func withoutOwnersVIPs(status *pharosv1.NodeStatusResponse, v *reconcile.View) *pharosv1.NodeStatusResponse {
+	if sole := announce.SoleOwners(&v.Config); len(sole) > 0 {
+		status.Vips = slices.DeleteFunc(status.Vips, func(vip *pharosv1.VIPStatus) bool { return sole[vip.Name] != "" && !v.Gates[vip.Name].Open })
+	}
+	return status
 }
 
 // loadPerCore is the 1-minute load average divided by the number of cores.

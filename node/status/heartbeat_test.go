@@ -55,3 +55,13 @@ func TestANodeWithoutBGPSessionIsNoBetter(t *testing.T) {
 		t.Error("the node calls itself well")
 	}
 }
+
+func TestAnOwnersClosedVIPLeavesTheNodeReady(t *testing.T) {
+	for owner, want := range map[string]bool{"shop": true, config.Platform: false} {
+		v := &reconcile.View{Version: 1, Config: nodetest.OneVIP(1, "a").Snapshot.Config}
+		v.Config.Owners, v.Config.Listeners[0].Owner = []config.Owner{{Name: "shop"}}, owner
+		if got := ready(withoutOwnersVIPs(describeVIPs(v, nil), v)); got != want {
+			t.Errorf("with a listener of %s, the node is ready: %t", config.OwnerName(owner), got)
+		}
+	}
+}
