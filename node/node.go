@@ -226,6 +226,9 @@ func (n *Node) newDataPlane() (err error) {
 		Names:        n.names,
 		Interim:      discovery.LoadInterim(n.opts.Dir, n.logger),
 		SaveInterim:  func(i discovery.Interim) { discovery.SaveInterim(n.opts.Dir, i, n.logger) },
+
+		Substitutes:     reconcile.LoadSubstitutes(n.opts.Dir, n.logger),
+		SaveSubstitutes: func(s reconcile.Substitutes) { reconcile.SaveSubstitutes(n.opts.Dir, s, n.logger) },
 	}, n.logger)
 	n.history = &status.History{Dir: n.opts.Dir, Self: n.config, Started: n.started, Reconciler: n.reconciler, Proxy: n.proxy, Forwarding: n.forwarding}
 	return nil

@@ -25,13 +25,14 @@ func (r *Reconciler) adopt(ctx context.Context, desired fsm.Desired) {
 	r.schedule(ctx, r.trial.own(desired, r.started, now), now)
 }
 
-// try applies a newer configuration, either all of it or nothing. It withdraws removed VIPs
+// try applies a newer configuration, either all of it or nothing, apart from the parts of owners: see serveParts. It withdraws removed VIPs
 // before it closes their listeners. It puts new VIPs on the interface before it opens their
 // listeners, and the next step announces them. If the configuration cannot be applied, try
 // still applies what operators have set for servers and the new shared keys.
 func (r *Reconciler) try(ctx context.Context, desired fsm.Desired) {
 	version := desired.Snapshot.Version
-	if err := r.apply(ctx, desired); err != nil {
+	served, err := r.apply(ctx, desired)
+	if err != nil {
 		first := r.failed == nil || r.failed.Revision != desired.Revision
 		if first || r.failure.Error() != err.Error() {
 			r.logger.Error("configuration could not be applied, the old one stays in effect", "version", version, "revision", desired.Revision, "error", err)
@@ -44,7 +45,7 @@ func (r *Reconciler) try(ctx context.Context, desired fsm.Desired) {
 		return
 	}
 	was := r.running
-	r.running, r.toSave = &desired, &desired
+	r.running, r.toSave = &served, &served
 	r.failed, r.failure = nil, nil
 	if was == nil || was.Snapshot.Version != version {
 		r.logger.Info("configuration applied", "version", version, "revision", desired.Revision)
@@ -86,7 +87,8 @@ func withStateOf(running, newer fsm.Desired) fsm.Desired {
 	return running
 }
 
-func (r *Reconciler) apply(ctx context.Context, desired fsm.Desired) error {
+// apply returns the state that runs afterwards.
+func (r *Reconciler) apply(ctx context.Context, desired fsm.Desired) (fsm.Desired, error) {
 	snap := desired.Snapshot
 	var before []netip.Addr
 	if r.running != nil {
@@ -97,7 +99,7 @@ func (r *Reconciler) apply(ctx context.Context, desired fsm.Desired) error {
 		if !r.drained {
 			r.loopback.repair(r.running.Snapshot.Config) // Unlike set, it reads hundreds of addresses only if one has changed.
 		}
-		return r.serve(ctx, desired)
+		return r.serveParts(ctx, desired)
 	}
 	gone := func(a netip.Addr) bool { return !slices.Contains(after, a) }
 	removes := slices.ContainsFunc(before, gone)
@@ -106,23 +108,24 @@ func (r *Reconciler) apply(ctx context.Context, desired fsm.Desired) error {
 		r.updateHolder(r.running.Snapshot.Config, stays)
 		state, err := r.bgp.state(r.running, stays)
 		if err != nil {
-			return fmt.Errorf("withdraw the removed VIPs: %w", err)
+			return desired, fmt.Errorf("withdraw the removed VIPs: %w", err)
 		}
 		r.bgp.send(ctx, state)
 	}
 	if !r.drained {
 		r.loopback.set(append(slices.Clone(before), after...))
 	}
-	if err := r.serve(ctx, desired); err != nil {
+	served, err := r.serveParts(ctx, desired)
+	if err != nil {
 		if !r.drained {
 			r.loopback.set(before)
 		}
-		return err
+		return desired, err
 	}
 	if !r.drained && (removes || len(r.loopback.errors) > 0) {
 		r.loopback.set(after)
 	}
-	return nil
+	return served, nil
 }
 
 // proxyConfig returns the configuration that the proxy should run now. A drained node gets it
@@ -159,12 +162,18 @@ func (r *Reconciler) serve(ctx context.Context, desired fsm.Desired) error {
 
 // serveAgain applies the running configuration to the proxy again, after something else has
 // changed that decides about its listeners, such as a drain.
-func (r *Reconciler) serveAgain(ctx context.Context) error { return r.serve(ctx, *r.running) }
+func (r *Reconciler) serveAgain(ctx context.Context) error {
+	served, err := r.serveParts(ctx, r.parts.whole(*r.running))
+	if err == nil && !served.Snapshot.Config.Is(r.running.Snapshot.Config) {
+		r.running = &served
+	}
+	return err
+}
 
 // relocate gives the proxy the new addresses of host names. The proxy lets what is in flight to
-// the old ones end.
-func (r *Reconciler) relocate(ctx context.Context) {
-	if !r.names.Changed || r.running == nil || r.frozen != thawed || r.stopping || r.draining && !r.drained {
+// the old ones end. relocate also retries the parts of owners that have failed.
+func (r *Reconciler) relocate(ctx context.Context, now time.Time) {
+	if !r.names.Changed && !r.parts.due(now) || r.running == nil || r.frozen != thawed || r.stopping || r.draining && !r.drained {
 		return
 	}
 	if err := r.serveAgain(ctx); err != nil {

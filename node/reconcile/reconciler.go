@@ -56,6 +56,7 @@ type Reconciler struct {
 	failure    error
 	retryAt    time.Time
 	postponed  postponement
+	parts      ownerParts
 	nextRound  time.Time        // New turns for BGP sessions begin no earlier, so that the second node of the last round is back.
 	trial      ownTrial         // the last one that the cluster has started
 	translated plan.Translation // This caches the translation of the configuration that the proxy got last.
@@ -104,13 +105,15 @@ type Options struct {
 	Secrets plan.Secrets
 
 	// These functions write the node's state to disk, in the background.
-	SaveApplied  func(fsm.Desired) error
-	SaveDraining func(bool) error
-	SaveInterim  func(discovery.Interim) // nil: interim servers are not kept for the next start
+	SaveApplied     func(fsm.Desired) error
+	SaveDraining    func(bool) error
+	SaveInterim     func(discovery.Interim) // nil: interim servers are not kept for the next start
+	SaveSubstitutes func(Substitutes)       // nil: likewise
 
 	// These were on disk when the node started.
-	Draining bool
-	Interim  discovery.Interim
+	Draining    bool
+	Interim     discovery.Interim
+	Substitutes Substitutes
 
 	// These subsystems may be nil.
 	SelfCheck  selfCheck
@@ -140,6 +143,11 @@ func New(self nodefile.Config, speaker bgpSpeaker, addrs addresses, dp dataPlane
 			r.files.put(fileOfInterim, func() { o.SaveInterim(i) })
 		}
 	})
+	r.parts.substitutes, r.parts.save = o.Substitutes, func(s Substitutes) {
+		if o.SaveSubstitutes != nil {
+			r.files.put(fileOfSubstitutes, func() { o.SaveSubstitutes(s) })
+		}
+	}
 	r.view.Store(&View{replaced: make(chan struct{})})
 	return r
 }
@@ -227,7 +235,7 @@ func (r *Reconciler) Run(ctx context.Context) error {
 		}
 		r.step(ctx)
 		if r.toSave != nil {
-			r.files.saveApplied(r.trial.agreed(*r.toSave))
+			r.files.saveApplied(r.trial.agreed(r.parts.whole(*r.toSave)))
 			r.toSave = nil
 		}
 	}

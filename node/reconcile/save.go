@@ -10,12 +10,13 @@ import (
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
-// stateFile is one of the reconciler's files. They are written in this order, since a configuration may need its interim servers.
+// stateFile is one of the reconciler's files. They are written in this order, since a configuration may need its interim servers and substitutes.
 type stateFile int
 
 const (
 	fileOfDrain stateFile = iota
 	fileOfInterim
+	fileOfSubstitutes
 	fileOfApplied
 	stateFileCount
 )

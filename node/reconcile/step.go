@@ -25,7 +25,7 @@ func (r *Reconciler) step(ctx context.Context) {
 		if !r.drained && !r.stopping && r.frozen == thawed {
 			r.loopback.repair(r.running.Snapshot.Config)
 		}
-		r.relocate(ctx)
+		r.relocate(ctx, now)
 		r.forward(ctx, now)
 		r.moveGates(now)
 		for _, t := range append(r.gates.Deadlines(r.started), r.trial.until, r.postponed.until) {

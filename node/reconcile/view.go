@@ -19,11 +19,12 @@ import (
 // View is the reconciler's state for other goroutines to read. A View is never changed: a new
 // one replaces it.
 type View struct {
-	Version        uint64 // This is the version of the running configuration. It is 0 if none runs.
-	Revision       uint64 // This is the revision of the running state. It is 0 if none runs.
-	Applied        bool   // a configuration runs
-	FailedRevision uint64 // the revision that could not be applied; 0: none
-	Failure        error  // This says why FailedRevision could not be applied.
+	Version        uint64           // This is the version of the running configuration. It is 0 if none runs.
+	Revision       uint64           // This is the revision of the running state. It is 0 if none runs.
+	Applied        bool             // a configuration runs
+	FailedRevision uint64           // the revision that could not be applied; 0: none
+	Failure        error            // This says why FailedRevision could not be applied.
+	OwnerFailures  map[string]error // This says why Config lacks the newest parts of these owners.
 	Config         config.Config
 	Desired        fsm.Desired              // the state of the cluster that the configuration is from
 	Trial          string                   // id of the trial that runs here; empty: none
@@ -79,12 +80,12 @@ func (r *Reconciler) WaitRunning(ctx context.Context) error {
 
 func (r *Reconciler) publish() {
 	v := &View{
-		Draining: r.draining, Drained: r.drained, Failure: r.failure,
+		Draining: r.draining, Drained: r.drained, Failure: r.failure, OwnerFailures: r.parts.failures, Warnings: r.parts.warnings(),
 		Gates: r.gates.VIPs(), AddressGates: r.gates.Addresses(), Shortfalls: r.gates.Shortfalls(), Handed: r.bgp.last, replaced: make(chan struct{}),
 	}
 	if r.running != nil {
 		v.Version, v.Revision, v.Applied = r.running.Snapshot.Version, r.running.Revision, true
-		v.Config, v.Desired = r.running.Snapshot.Config, r.trial.agreed(*r.running)
+		v.Config, v.Desired = r.running.Snapshot.Config, r.trial.agreed(r.parts.whole(*r.running))
 		if t := r.running.Trial; t != nil {
 			v.Trial = t.ID
 		}
