@@ -2,7 +2,9 @@ package l7
 
 import (
 	"io"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/pharos-lb/pharos/proxy/frontend"
 	"github.com/pharos-lb/pharos/proxy/observe/accesslog"
@@ -84,28 +86,37 @@ func (r *rig) keptRequest(logged bool) func() {
 	}
 }
 
-// BenchmarkRecording shows what keeping a request adds to the proxy's own work, without and with an access log.
+// BenchmarkRecording reports what keeping a request adds to the proxy's own work, without and with an access log. The variants
+// alternate about once a millisecond, and medians are compared, since the difference is smaller than the noise of a busy machine.
 func BenchmarkRecording(b *testing.B) {
-	for _, name := range []string{"nothing", "recent", "file", "file+recent"} {
-		b.Run(name, func(b *testing.B) {
-			r := newRig()
-			switch log := accesslog.New(io.Discard); name {
-			case "recent":
-				r.keeps(recent.SizeFor(0))
-			case "file+recent":
-				log.Recent = recent.New(recent.SizeFor(0))
-				fallthrough
-			case "file":
-				r.w.accessed = log.Buffer()
-			}
-			once := r.keptRequest(true)
-			for range 3_000_000 { // It fills the store.
-				once()
-			}
-			b.ReportAllocs()
-			for b.Loop() {
-				once()
-			}
-		})
+	store := recent.New(recent.SizeFor(0))
+	for w := store.Writer(); store.Search(recent.Query{Limit: 1}).EvictedOthers.IsZero(); {
+		for e, i := (&recent.Entry{At: time.Now(), Target: make([]byte, recent.MaxTarget)}), 0; i < 10000; i++ {
+			w.Add(e)
+		}
 	}
+	withoutFile, _ := accesslog.Open("", accesslog.Limits{})
+	file, both := accesslog.New(io.Discard), accesslog.New(io.Discard)
+	withoutFile.Recent, both.Recent = store, store
+	var variants []func()
+	for _, buffer := range []*accesslog.Buffer{nil, withoutFile.Buffer(), file.Buffer(), both.Buffer()} {
+		r := newRig()
+		r.w.accessed = buffer
+		variants = append(variants, r.keptRequest(true))
+	}
+	const batch = 300
+	took := make([][]time.Duration, len(variants))
+	for b.Loop() {
+		for i, once := range variants {
+			began := time.Now()
+			for range batch {
+				once()
+			}
+			took[i] = append(took[i], time.Since(began))
+		}
+	}
+	median := func(i int) float64 { return float64(slices.Sorted(slices.Values(took[i]))[len(took[i])/2]) / batch }
+	b.ReportMetric(median(0), "ns/op")
+	b.ReportMetric(median(1)-median(0), "added-ns")
+	b.ReportMetric(median(3)-median(2), "added-to-file-ns")
 }

@@ -21,7 +21,7 @@ import (
 // SizeFor returns the bytes for the store of a process that may use so much memory; 0: unknown. The largest
 // size holds about a million requests of browsers.
 func SizeFor(memory uint64) int {
-	const largest = 160 << 20
+	const largest = 176 << 20
 	if memory == 0 {
 		return largest
 	}
