@@ -86,6 +86,21 @@ func TestOneLogForTheCluster(t *testing.T) {
 	s.served(servedClient, 1)
 	r.sees("n1", "pharos logs --listener echo", servedClient, "tcp")
 
+	// A route's name and host pass from one owner to another.
+	for _, owner := range []string{"shop", "blog"} {
+		r.does("n1", fmt.Sprintf("pharos set owners.%s '{listeners: [web], hosts: [team.example]}'", owner))
+		r.put("team.yaml", "listeners: [{name: web, routes: [{name: home, hosts: [team.example], respond: {status: 500}}]}]\n")
+		r.does("n1", "pharos apply --wait -f team.yaml --owner "+owner)
+		r.does("client", "curl --silent --show-error -H 'Host: team.example' http://198.51.100.1/"+owner)
+		r.does("n1", "pharos token create --role view --name "+owner+" --owner "+owner+" >token")
+		for machine, flags := range map[string]string{"n2": "--owner " + owner, "client": "--address 10.0.3.2 --token-file token"} {
+			if own := targetsOf(logLines(t, r.does(machine, "pharos logs -o json "+flags))); !slices.Equal(own, []string{"/" + owner}) {
+				t.Errorf("%s sees %v with %s", owner, own, flags)
+			}
+		}
+		r.does("n1", "echo '{}' | pharos apply --wait --allow-empty -f - --owner "+owner+"; pharos unset owners."+owner)
+	}
+
 	// The follower asks n1, and lives through a crash of n2 and an upgrade of n1.
 	s.end("n3", syscall.SIGKILL)
 	s.awaitNextHops(hop1, hop2)

@@ -77,7 +77,6 @@ With -o json, each entry is one line.`,
 	flags.StringVar(&request.Pool, "pool", "", "only this pool")
 	flags.StringVar(&request.Server, "server", "", "only this server: NAME or POOL/NAME")
 	flags.StringVar(&request.Node, "node", "", "only this node")
-	flags.StringVar(&request.Owner, "owner", "", "only this owner's listeners and routes")
 	flags.Int32Var(&request.Limit, "limit", filter.UsualLimit, "how many of the latest entries to show")
 	flags.BoolVarP(&follow, "follow", "f", false, "keep running, and show new entries")
 	return cmd
