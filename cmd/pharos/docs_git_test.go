@@ -177,3 +177,28 @@ pools:
 		again.stop()
 	}
 }
+
+// The entries for a shared listener are joined, so the paths of errors count differently from those of the files.
+func TestTheFilesOfAnOwner(t *testing.T) {
+	n1, r := runs(t, 1)[0], repository{t, t.TempDir()}
+	n1.must(t, document(1)+"\nowners: [{name: shop, networks: [192.0.2.0/24]}]\n", "apply", "-f", "-")
+	sealed := strings.TrimSpace(n1.must(t, rand.Text(), "secrets", "seal", "--owner", "shop"))
+	r.put("pools.yaml", `pools: [{name: shop, servers: [{name: a, address: "192.0.2.1:80"}], health_check: {redis: {password: "`+sealed+`"}}}]`)
+	if _, stderr, code := pharos(t, "", "diff", "-f", r.dir, "--dir", n1.dir); code != cli.ExitFailed || !strings.Contains(stderr, "not sealed by this cluster for the platform") {
+		t.Errorf("the platform uses the owner's value: exit code %d: %s", code, stderr)
+	}
+	n1.must(t, "", "diff", "--owner", "shop", "-f", r.dir)
+	adds := func(name, host string) {
+		r.put(name+".yaml", "listeners:\n  - name: http\n    routes:\n      - {name: "+name+", hosts: ["+host+"], pool: shop}\n")
+	}
+	adds("a", "a.shop.example.com")
+	adds("b", "b.shop.example.com")
+	n1.must(t, "", "check", "--owner", "shop", "-f", r.dir)
+	adds("b", "not_a_host!")
+	for _, command := range [][]string{{"check"}, {"diff"}, {"diff", "--requests"}, {"apply"}, {"apply", "--confirm", "1m"}} {
+		_, stderr, code := pharos(t, "", append(command, "--owner", "shop", "-f", r.dir, "--dir", n1.dir)...)
+		if code != cli.ExitFailed || !strings.Contains(stderr, "b.yaml:4:27: listeners[0].routes[0].hosts[0]: ") {
+			t.Errorf("%s: exit code %d: %s", command, code, stderr)
+		}
+	}
+}

@@ -39,6 +39,16 @@ func CheckMemory(document []byte, memory uint64) error {
 // refusals in the same way as config.ParseWith.
 func Check(file string, document []byte, allowEmpty bool, refusals ...config.Refusals) Checked {
 	cfg, err := config.ParseWith(nil, file, document, refusals...)
+	return checked(file, cfg, err, allowEmpty)
+}
+
+// CheckPart is like Check for the document of an owner. It cannot check what depends on the platform's document.
+func CheckPart(file string, document []byte, allowEmpty bool) Checked {
+	cfg, err := config.ParsePart(nil, file, document, config.Config{})
+	return checked(file, cfg, err, allowEmpty)
+}
+
+func checked(file string, cfg config.Config, err error, allowEmpty bool) Checked {
 	if fieldErrs, ok := errors.AsType[diag.FieldErrors](err); ok {
 		return Checked{FieldErrors: fieldErrs}
 	}

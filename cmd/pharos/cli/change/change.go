@@ -30,6 +30,8 @@ type Flags struct {
 	tries        bool // the change is tried first; set by check
 	// Committed is called with the new version, if a change that is not tried has made one. It may be nil.
 	Committed func(version uint64)
+	// Reword changes the node's warnings before they are shown. It may be nil.
+	Reword func(warnings []string) []string
 }
 
 // Add adds the flags to a command.
@@ -111,7 +113,9 @@ func (f *Flags) waitLimit(o *cli.Options) *durationpb.Duration {
 }
 
 func (f *Flags) show(o *cli.Options, cmd *cobra.Command, view Result) error {
-	view.DryRun = f.dryRun
+	if view.DryRun = f.dryRun; f.Reword != nil {
+		view.Warnings = f.Reword(view.Warnings)
+	}
 	PrintWarnings(cmd, view.Warnings)
 	if err := o.Show(cmd, view, func(w io.Writer) { applyTable(w, view) }); err != nil {
 		return err

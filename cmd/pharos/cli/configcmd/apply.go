@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -17,45 +18,8 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/yamldoc"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/change"
+	"github.com/pharos-lb/pharos/cmd/pharos/cli/document"
 )
-
-// documentFlags holds the flags of each command that reads a configuration.
-type documentFlags struct {
-	file       string
-	allowEmpty bool
-}
-
-func (d *documentFlags) add(cmd *cobra.Command) {
-	cmd.Flags().VarP((*onceFlag)(&d.file), "file", "f", "the document, or - for standard input (required)")
-	cmd.Flags().BoolVar(&d.allowEmpty, "allow-empty", false, "accept a document without any object, which removes everything")
-}
-
-// onceFlag is a text flag that may be given only once. With two files, only the last one
-// would be applied, and everything in the first one would be removed.
-type onceFlag string
-
-// Set implements pflag.Value.
-func (f *onceFlag) Set(text string) error {
-	if *f != "" {
-		return fmt.Errorf("only one file can be given, and %q was given already: a document is the whole configuration, so put everything into one file", *f)
-	}
-	*f = onceFlag(text)
-	return nil
-}
-
-// String implements pflag.Value.
-func (f *onceFlag) String() string { return string(*f) }
-
-// Type implements pflag.Value.
-func (f *onceFlag) Type() string { return "string" }
-
-// read reads a configuration from a file, or from standard input for "-".
-func (d *documentFlags) read(cmd *cobra.Command) (name string, document []byte, err error) {
-	if name, document, err = cli.ReadDocument(cmd, d.file); err == nil && !d.allowEmpty {
-		err = configdoc.CheckNotEmpty(name, document)
-	}
-	return name, document, err
-}
 
 func newApplyCommand(o *cli.Options) *cobra.Command {
 	var from documentFlags
@@ -72,6 +36,9 @@ The document replaces all objects without an owner, or with --owner, all of one 
 that it does not contain is removed. The output lists removed VIPs and listeners first. A document
 without any object, such as the output of a command that failed, is refused, unless --allow-empty
 is given.
+
+-f can be repeated, and takes a directory: all files together are the document. A secret can be
+written as ${env:PHAROS_VAR_NAME} or ${file:PATH}, or sealed: see "pharos docs git".
 
 With --wait, the command returns when every live node runs the new version. It fails if a node
 cannot apply it: the cluster keeps the new version, and that node keeps running the previous
@@ -99,21 +66,25 @@ even if it is cut off. During the trial, "pharos get" shows the previous version
 			if err := flags.Check(cmd); err != nil {
 				return err
 			}
-			name, document, err := from.read(cmd)
+			doc, err := from.read(o, cmd)
 			if err != nil {
 				return err
 			}
-			request := &pharosv1.ApplyRequest{File: name, Document: document, AllowEmpty: from.allowEmpty, Force: force}
+			request := &pharosv1.ApplyRequest{File: doc.Name, Document: doc.Text, AllowEmpty: from.allowEmpty, Force: force}
 			if cmd.Flags().Changed("if-version") {
 				request.Base = &base
 			}
 			return o.Ask(cmd, flags.Allowance(), func(ctx context.Context, client *client.Client) error {
-				if from.file != "-" {
-					flags.Committed = func(version uint64) {
-						noteVersion(cmd, from.file, document, version, func() string { return clusterOf(ctx, client) })
+				flags.Reword = doc.Warnings
+				flags.Committed = func(version uint64) {
+					cluster := sync.OnceValue(func() string { return clusterOf(ctx, client) })
+					for _, f := range doc.Files {
+						if f.Path != document.Stdin {
+							noteVersion(cmd, f.Path, f.Text, version, cluster)
+						}
 					}
 				}
-				return flags.Apply(ctx, o, cmd, client, request)
+				return doc.LocateError(flags.Apply(ctx, o, cmd, client, request))
 			})
 		},
 	}

@@ -10,9 +10,11 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/client"
 	"github.com/pharos-lb/pharos/cluster/api/configdoc"
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/config/advice"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/change"
+	"github.com/pharos-lb/pharos/cmd/pharos/cli/document"
 	"github.com/pharos-lb/pharos/node/memory"
 	"github.com/pharos-lb/pharos/node/plan"
 )
@@ -22,6 +24,8 @@ type checkView struct {
 	Faults []fieldErrorView `json:"faults"`
 	// Sealed names the objects whose secrets could not be checked, since they are sealed.
 	Sealed []string `json:"sealed,omitempty"`
+	// Unread is the number of references whose values --no-secrets has left out.
+	Unread int `json:"unread,omitempty"`
 	// Warnings are about what is valid, but probably a mistake.
 	Warnings []string `json:"warnings,omitempty"`
 }
@@ -47,27 +51,31 @@ pipeline. Each error is printed with its line, column and field, and the exit co
 is 1 if there is any.
 
 Only the cluster can open secrets that it has sealed ("sealed:v1:..."), such as
-those in the output of "pharos get -o yaml". Use apply --dry-run to check them.`,
+those in the output of "pharos get -o yaml". Use apply --dry-run to check them.
+With --owner, the same holds for the grant and for conflicts with other owners.`,
 		Example: "  pharos check -f cluster.yaml\n  pharos check -f cluster.yaml -o json",
 		Args:    cli.Args(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			name, document, err := cli.ReadDocument(cmd, from.file)
-			if err != nil {
+			doc, err := from.join(o, cmd)
+			var found configdoc.Checked
+			if err == nil {
+				found, err = check(doc, o.Owner, from.allowEmpty)
+			}
+			if err != nil && !errors.As(err, &found.FieldErrors) {
 				return err
 			}
-			if err := configdoc.CheckMemory(document, memory.Limit()); err != nil {
-				return err
-			}
-			found := configdoc.Check(name, document, from.allowEmpty, plan.Refusals)
 			if o.AsTable() && len(found.FieldErrors) > 0 {
 				return &client.Error{Message: fmt.Sprintf("the document has %d error(s)", len(found.FieldErrors)), FieldErrors: found.FieldErrors}
 			}
-			view := checkView{Valid: len(found.FieldErrors) == 0, Faults: []fieldErrorView{}, Sealed: found.Sealed, Warnings: advice.For(found.Config)}
+			view := checkView{Valid: len(found.FieldErrors) == 0, Faults: []fieldErrorView{}, Sealed: found.Sealed}
+			if view.Valid {
+				view.Unread, view.Warnings = doc.Skipped, doc.Warnings(advice.For(found.Config))
+			}
 			change.PrintWarnings(cmd, view.Warnings)
 			for _, f := range found.FieldErrors {
 				view.Faults = append(view.Faults, fieldErrorView(f))
 			}
-			if err := o.Show(cmd, view, func(w io.Writer) { checkTable(w, name, found) }); err != nil {
+			if err := o.Show(cmd, view, func(w io.Writer) { checkTable(w, doc, found) }); err != nil {
 				return err
 			}
 			if !view.Valid {
@@ -77,14 +85,35 @@ those in the output of "pharos get -o yaml". Use apply --dry-run to check them.`
 		},
 	}
 	from.add(cmd)
+	cmd.Flags().BoolVar(&from.noSecrets, "no-secrets", false, "check without the values of ${env:...} and ${file:...} in secrets, as in a job that does not have them")
 	return cmd
 }
 
-func checkTable(w io.Writer, name string, found configdoc.Checked) {
+// check checks the document of an owner, or of the platform.
+func check(doc *document.Document, owner string, allowEmpty bool) (configdoc.Checked, error) {
+	if err := configdoc.CheckMemory(doc.Text, memory.Limit()); err != nil {
+		return configdoc.Checked{}, err
+	}
+	var found configdoc.Checked
+	if owner == config.Platform {
+		found = configdoc.Check(doc.Name, doc.Text, allowEmpty, plan.Refusals)
+	} else {
+		found = configdoc.CheckPart(doc.Name, doc.Text, allowEmpty)
+	}
+	if len(found.FieldErrors) == 0 {
+		found.FieldErrors = found.Config.UnexpandedVariables(config.Config{})
+	}
+	found.FieldErrors = doc.Locate(found.FieldErrors)
+	return found, nil
+}
+
+func checkTable(w io.Writer, doc *document.Document, found configdoc.Checked) {
 	c := found.Config
 	fmt.Fprintf(w, "%s is valid: %d VIP(s), %d neighbor(s), %d certificate(s), %d listener(s), %d pool(s).\n",
-		name, len(c.VIPs), len(c.Neighbors), len(c.Certificates), len(c.Listeners), len(c.Pools))
-	if len(found.Sealed) > 0 {
+		doc.Name, len(c.VIPs), len(c.Neighbors), len(c.Certificates), len(c.Listeners), len(c.Pools))
+	if doc.Skipped > 0 { // Their stand-ins count as sealed.
+		fmt.Fprintf(w, "Not checked: the values of %d reference(s), and sealed secrets.\n", doc.Skipped)
+	} else if len(found.Sealed) > 0 {
 		fmt.Fprintf(w, "Not checked: the sealed secrets of %s. Only the cluster that sealed them can open them.\n", strings.Join(found.Sealed, ", "))
 	}
 }

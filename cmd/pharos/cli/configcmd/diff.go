@@ -53,18 +53,19 @@ on them.`,
 			}
 			compare := compareVersions(cmd, args)
 			if len(args) == 0 {
-				name, document, err := from.read(cmd)
+				doc, err := from.read(o, cmd)
 				if err != nil {
 					return err
 				}
 				compare = func(ctx context.Context, client *client.Client) (change.Result, error) {
-					request := &pharosv1.ApplyRequest{File: name, Document: document, DryRun: true, Force: true, AllowEmpty: from.allowEmpty}
+					request := &pharosv1.ApplyRequest{File: doc.Name, Document: doc.Text, DryRun: true, Force: true, AllowEmpty: from.allowEmpty}
 					answer, err := client.Apply(ctx, request)
 					view := change.ResultOf(answer)
+					view.Warnings = doc.Warnings(view.Warnings)
 					change.WarnAbout(cmd, request, view)
-					return view, err
+					return view, doc.LocateError(err)
 				}
-			} else if from.file != "" {
+			} else if len(from.files) > 0 {
 				return cli.Usage(cmd, "compare a file or versions, but not both")
 			}
 			return o.Ask(cmd, 0, func(ctx context.Context, client *client.Client) error {
@@ -154,23 +155,25 @@ func diffTable(w io.Writer, view change.Result) {
 // diffRequests shows which requests of the last hour another configuration would send elsewhere. It is in a file, or that
 // of an earlier version.
 func diffRequests(o *cli.Options, cmd *cobra.Command, from documentFlags, args []string, exitCode bool) error {
-	request := &pharosv1.CompareRequestsRequest{}
+	request, locate := &pharosv1.CompareRequestsRequest{}, func(err error) error { return err }
 	switch version, err := strconv.ParseUint(append(args, "")[0], 10, 64); {
 	case len(args) > 1:
 		return cli.Usage(cmd, "--requests compares with one file or version, and was given %q", args)
-	case len(args) == 1 && from.file != "":
+	case len(args) == 1 && len(from.files) > 0:
 		return cli.Usage(cmd, "compare a file or versions, but not both")
 	case err == nil:
 		request.OfVersion = &version
 	default:
 		if len(args) == 1 {
-			from.file = args[0]
+			from.files = args
 		}
-		if request.File, request.Document, err = from.read(cmd); err != nil {
+		doc, err := from.read(o, cmd)
+		if err != nil {
 			return err
 		}
+		request.File, request.Document, locate = doc.Name, doc.Text, doc.LocateError
 	}
-	return cli.Call(o, cmd, (*client.Client).CompareRequests, request, func(answer *pharosv1.CompareRequestsResponse) error {
+	return locate(cli.Call(o, cmd, (*client.Client).CompareRequests, request, func(answer *pharosv1.CompareRequestsResponse) error {
 		view := movedRequestsOf(answer)
 		if err := o.Show(cmd, view, view.table); err != nil {
 			return err
@@ -179,7 +182,7 @@ func diffRequests(o *cli.Options, cmd *cobra.Command, from documentFlags, args [
 			return errDiffers
 		}
 		return nil
-	})
+	}))
 }
 
 type movedRequestsView struct {
