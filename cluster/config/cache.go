@@ -82,6 +82,9 @@ type StatusTTL struct {
 // ResolveDefaults sets the size of the largest body, from that of the cache.
 func (k *Cache) ResolveDefaults() { orDefault(&k.MaxObject, min(4<<20, k.MaxSize)) }
 
+// EffectiveMaxSize returns the size of the cache, also if it was left out.
+func (k *Cache) EffectiveMaxSize() int64 { return cmp.Or(k.MaxSize, 64<<20) }
+
 // check checks the rules for several fields of a cache together.
 func (k *Cache) check(c *Checker, path string) {
 	if k == nil {
@@ -98,7 +101,7 @@ func (k *Cache) check(c *Checker, path string) {
 	if !c.Sure(path + ".max_size") {
 		return
 	}
-	if size := cmp.Or(k.MaxSize, 64<<20); k.MaxObject > size {
+	if size := k.EffectiveMaxSize(); k.MaxObject > size {
 		c.Add(path+".max_object", "is %d, but max_size is %d: the largest body must fit into the cache", k.MaxObject, size)
 	}
 }

@@ -157,11 +157,11 @@ func (a *AcceptRate) ResolveDefaults() { orDefault(&a.Burst, int(math.Ceil(a.Rat
 func (c relations) acceptZones() {
 	type member struct {
 		AcceptRate
-		path string
+		path, owner string
 	}
 	zones := map[string]member{}
 	for i := range c.cfg.Listeners {
-		rates := c.cfg.Listeners[i].AcceptRates
+		rates, owner := c.cfg.Listeners[i].AcceptRates, c.cfg.Listeners[i].Owner
 		for j, a := range rates {
 			if a.Zone == "" {
 				continue
@@ -170,7 +170,9 @@ func (c relations) acceptZones() {
 			path := fmt.Sprintf("listeners[%d].accept_rates[%d]", i, j)
 			switch first, known := zones[a.Zone]; {
 			case !known:
-				zones[a.Zone] = member{a, path}
+				zones[a.Zone] = member{a, path, owner}
+			case first.owner != owner:
+				c.Add(path+".zone", "%s", foreignZone(a.Zone, first.owner, owner))
 			case slices.ContainsFunc(rates[:j], func(other AcceptRate) bool { return other.Zone == a.Zone }):
 				c.Add(path+".zone", "is %s, which this listener has already: remove one of the rates, or give it another zone", diag.Quote(a.Zone))
 			case a != first.AcceptRate:

@@ -430,18 +430,24 @@ func (c relations) ports() {
 		port uint16
 		udp  bool
 	}
-	owners := map[socket]string{}
-	for i, l := range c.cfg.Listeners {
-		path := diag.Element("listeners", i)
+	users := map[socket]*Listener{}
+	for i := range c.cfg.Listeners {
+		l, path := &c.cfg.Listeners[i], diag.Element("listeners", i)
 		vip, known := c.Known["vips"][l.VIP]
 		if !known || l.Port == 0 || !l.Protocol.known() || !c.Sure(path+".port") {
 			continue
 		}
 		s := socket{l.VIP, l.Port, l.Protocol == ProtocolUDP}
-		if owner, taken := owners[s]; !taken {
-			owners[s] = l.Name
+		if first, taken := users[s]; !taken {
+			users[s] = l
 		} else if addresses := c.cfg.VIPs[vip].Addresses; len(addresses) > 0 {
-			c.Add(path+".port", "%s is used by listener %s already: give one of them another port", netip.AddrPortFrom(addresses[0], l.Port), diag.Quote(owner))
+			user := diag.Quote(first.Name)
+			if first.Owner != l.Owner {
+				user += " of " + OwnerName(first.Owner) + ", so " + OwnerName(l.Owner) + " cannot have it"
+			} else {
+				user += " already"
+			}
+			c.Add(path+".port", "%s is used by listener %s: give one of them another port", netip.AddrPortFrom(addresses[0], l.Port), user)
 		}
 	}
 }

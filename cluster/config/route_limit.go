@@ -79,9 +79,9 @@ func (l *RouteLimit) ResolveDefaults() {
 	}
 }
 
-// maxRouteLimits bounds how many limits all routes have, since each takes about 1 MB of a node's
+// MaxRouteLimits bounds how many limits all routes have, since each takes about 1 MB of a node's
 // memory.
-const maxRouteLimits = 1000
+const MaxRouteLimits = 1000
 
 // Counting returns the settings in which all limits of a zone must agree, as a text that can be compared.
 func (l RouteLimit) Counting() string {
@@ -98,23 +98,25 @@ func (l RouteLimit) Counting() string {
 func (c relations) allLimits() {
 	type member struct {
 		*RouteLimit
-		path string
+		path, owner string
 	}
 	count, zones := 0, map[string]member{}
 	for i := range c.cfg.Listeners {
 		for j := range c.cfg.Listeners[i].Routes {
-			limits := c.cfg.Listeners[i].Routes[j].Limits
+			limits, owner := c.cfg.Listeners[i].Routes[j].Limits, c.cfg.Listeners[i].Routes[j].Owner
 			for k := range limits {
 				l := &limits[k]
 				path := func() string { return fmt.Sprintf("listeners[%d].routes[%d].limits[%d]", i, j, k) }
 				switch first, known := zones[l.Zone]; {
 				case !known:
 					if l.Zone != "" {
-						zones[l.Zone] = member{l, path()}
+						zones[l.Zone] = member{l, path(), owner}
 					}
-					if count++; count == maxRouteLimits+1 {
-						c.Add(path(), "is one more than the %d limits that all routes may have together: each takes about 1 MB of memory, so let routes share a zone", maxRouteLimits)
+					if count++; count == MaxRouteLimits+1 {
+						c.Add(path(), "is one more than the %d limits that all routes may have together: each takes about 1 MB of memory, so let routes share a zone", MaxRouteLimits)
 					}
+				case first.owner != owner:
+					c.Add(path()+".zone", "%s", foreignZone(l.Zone, first.owner, owner))
 				case slices.ContainsFunc(limits[:k], func(other RouteLimit) bool { return other.Zone == l.Zone }):
 					c.Add(path()+".zone", "is %s, which this route has already: remove one of the limits, or give it another zone", diag.Quote(l.Zone))
 				case !reflect.DeepEqual(l, first.RouteLimit) && l.Counting() != first.Counting():

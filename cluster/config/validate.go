@@ -19,10 +19,25 @@ func (c Config) Validate() diag.FieldErrors {
 	return checks.Errors
 }
 
+// RegexpStates returns the size of the regular expressions in a part of a valid configuration, which formats.MaxAllStates limits.
+func (c Config) RegexpStates() int {
+	checks := NewChecker(Config{}, nil)
+	checks.Incomplete = map[string]bool{"vips": true, "owners": true, "certificates": true, "listeners": true, "pools": true}
+	part := Config{Listeners: c.Listeners}
+	for _, p := range c.Pools {
+		part.Pools = append(part.Pools, *objects.Childless(p)) // Servers have none.
+	}
+	checks.objects(part)
+	return checks.Regexps.States
+}
+
 // Checker checks a configuration. The rules for an option are methods of its type, and stand in its file. Those
 // for several objects together are methods of relations.
 type Checker struct {
 	schema.Checker
+	// Earlier is a valid configuration, or nil. The rules for owners skip what is the same in it.
+	Earlier *Config
+
 	open    credential.Opener      // decrypts sealed secrets; nil: their content is not checked
 	shared  *Index                 // the shared listeners, while an owner's document is checked
 	chains  map[string]parsedChain // by their text
@@ -90,6 +105,7 @@ func (c *Checker) Relations(cfg Config) {
 	r.minHealthy()
 	r.allLimits()
 	r.acceptZones()
+	r.owners()
 }
 
 // NewChecker returns a checker that knows the names of a configuration. open may be nil.

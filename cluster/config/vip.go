@@ -241,7 +241,8 @@ func (c relations) minHealthy() {
 		}
 		for _, name := range l.Pools() {
 			j, served := c.Known["pools"][name]
-			if !served || len(c.cfg.Pools[j].Servers) >= c.cfg.VIPs[i].MinHealthy || c.cfg.Pools[j].usesDiscovery() {
+			// An owner's pools do not count for the VIP, since other owners depend on it too.
+			if !served || c.cfg.Pools[j].Owner != Platform || len(c.cfg.Pools[j].Servers) >= c.cfg.VIPs[i].MinHealthy || c.cfg.Pools[j].usesDiscovery() {
 				continue
 			}
 			told[i] = true

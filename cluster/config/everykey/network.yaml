@@ -31,6 +31,7 @@ vips:
   - {name: inside, addresses: [10.0.60.102], mode: arp, group: site, without_listener: true}
   - {name: database, addresses: [10.0.60.101], mode: arp, fail_open: false, check: {postgres: {user: monitor}, port: 5432, interval: 1s}}
   - {name: media, addresses: [198.51.100.77]}
+  - {name: teams, addresses: [198.51.100.80]}
 neighbors:
   - name: tor1
     address: 10.0.0.1
@@ -131,6 +132,13 @@ certificates:
     files: {chain: /etc/letsencrypt/live/mail.example.com/fullchain.pem, key: /etc/letsencrypt/live/mail.example.com/privkey.pem}
   - name: others
     files: {directory: /etc/letsencrypt/live}
+  - {name: checkout, owner: shop, acme: {domains: [shop.example.com], terms_agreed: true}}
+owners:
+  - name: shop
+    listeners: [teams]
+    hosts: [shop.example.com, "*.shop.example.com"]
+    ports: [{vip: teams, port: 8000, to: 8099}]
+    networks: [10.20.0.0/16]
 steering: {enabled: false, port: 7500}
 history: {versions: 500, age: 720h}
 access_log:

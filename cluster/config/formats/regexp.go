@@ -21,7 +21,7 @@ func LazyRegexp(expression string) func() *regexp.Regexp {
 const (
 	MaxPattern   = 1024 // bytes
 	maxStates    = 2000
-	maxAllStates = 1_000_000 // This limit applies to all distinct expressions together.
+	MaxAllStates = 1_000_000 // This limit applies to all distinct expressions together.
 )
 
 // Regexps checks the regular expressions of one configuration, which share a budget. The zero value is ready for use.
@@ -49,8 +49,8 @@ func (r *Regexps) Groups(s string) (int, error) {
 	if n > maxStates {
 		return 0, fmt.Errorf("which needs more than %d states: use smaller repeat counts", maxStates)
 	}
-	if r.States += n; r.States > maxAllStates {
-		return 0, fmt.Errorf("which brings the total of all regular expressions above %d states: use smaller repeat counts", maxAllStates)
+	if r.States += n; r.States > MaxAllStates {
+		return 0, fmt.Errorf("which brings the total of all regular expressions above %d states: use smaller repeat counts", MaxAllStates)
 	}
 	if r.groups == nil {
 		r.groups = map[string]int{}

@@ -94,15 +94,18 @@ func competingRoutes(was, is *config.Listener) []config.Route {
 	})
 }
 
-// dropOldServers removes the unchanged servers from large pools whose settings are unchanged. Outside of the kernel's
-// tables, one server cannot be refused because of another. Those with their own connection stay, since its certificate may be new.
+// dropOldServers removes the unchanged servers from pools whose settings are unchanged, if they are large or an owner's: a shared
+// listener refers to the pools of all owners. Outside of the kernel's tables, one server cannot be refused because of
+// another. Those with their own connection stay, since its certificate may be new.
 func dropOldServers(before, pools []config.Pool) {
+	indexes := objects.IndexesByName(before)
 	for i := range pools {
 		p := &pools[i]
-		if !objects.IsLarge(p) {
+		at, known := indexes[p.Name]
+		if !known || !objects.IsLarge(p) && p.Owner == config.Platform {
 			continue
 		}
-		if was := objects.Find(before, p.Name); was != nil && checksAlike(was, p) {
+		if was := &before[at]; objects.Identical(was, p) || checksAlike(was, p) {
 			places := objects.Match(was.Servers, p.Servers)
 			p.Servers = objects.Filter(p.Servers, func(k int) bool { return places[k] < 0 || p.Servers[k].Connection != nil })
 		}
@@ -115,7 +118,7 @@ func only(c config.Config, wanted map[objects.ID]bool) config.Config {
 	for before := -1; len(wanted) > before; {
 		before = len(wanted)
 		objects.Each(&c, func(o objects.ID, v reflect.Value) {
-			if wanted[o] && !done[o] {
+			if wanted[o] && !done[o] && o.List != "owners" { // No refusal depends on what else a grant names.
 				done[o] = true
 				objects.References(v, "", func(to objects.ID) { wanted[to] = true })
 			}

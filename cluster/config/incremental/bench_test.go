@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/config/docsize"
 	"github.com/pharos-lb/pharos/cluster/config/editor"
 	"github.com/pharos-lb/pharos/cluster/config/internal/configtest"
@@ -67,6 +68,32 @@ func BenchmarkChange(b *testing.B) {
 		run("first apply", func(int) error {
 			_, err := new(Parser).Parse(nil, "f", shape.doc)
 			return err
+		})
+	}
+}
+
+// BenchmarkOwners measures the validation of a change in a cluster with 100 owners and 10,000 servers.
+func BenchmarkOwners(b *testing.B) {
+	c := teams(100, 100)
+	for name, change := range map[string]func(*config.Config){
+		"a server": func(c *config.Config) { c.Pools[50].Servers[3].Weight = new(2) },
+		"a route":  func(c *config.Config) { c.Listeners[0].Routes[50].Path = "/new" },
+		"a grant":  func(c *config.Config) { c.Owners[50].Hosts[1] = "new.example" },
+	} {
+		next := c.Clone()
+		change(&next)
+		versions := []config.Config{next.Sharing(c), c}
+		var v Validator
+		v.Validate(c, nil)
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			start := cpuTime()
+			for i := 0; b.Loop(); i++ {
+				if errs := v.Validate(versions[i%2], nil); errs != nil {
+					b.Fatal(errs)
+				}
+			}
+			b.ReportMetric(float64((cpuTime()-start).Microseconds())/1000/float64(b.N), "cpu-ms/op")
 		})
 	}
 }

@@ -62,6 +62,7 @@ func (r *revision) check(before valid, open credential.Opener, refusals []config
 	if len(c.Errors) > 0 || !r.namesFit(before.config, c) || !r.secretsOpen(open) {
 		return valid{}, false
 	}
+	c.Earlier = &before.config
 	if c.Relations(r.config); len(c.Errors) > 0 {
 		return valid{}, false
 	}

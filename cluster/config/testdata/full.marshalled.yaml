@@ -55,6 +55,9 @@ vips:
   - name: media
     addresses: [198.51.100.77]
     mode: bgp
+  - name: teams
+    addresses: [198.51.100.80]
+    mode: bgp
 neighbors:
   - name: tor1
     address: 10.0.0.1
@@ -172,6 +175,9 @@ certificates:
       key: /etc/letsencrypt/live/mail.example.com/privkey.pem
   - name: others
     files: {directory: /etc/letsencrypt/live}
+  - name: checkout
+    owner: shop
+    acme: {domains: [shop.example.com], terms_agreed: true}
 listeners:
   - name: https
     vip: web
@@ -645,6 +651,18 @@ listeners:
     routes:
       - {name: login, path: /login, pool: app, log_fields: {trace: "${trace.id}"}, tracing: {sample: 1}}
       - {name: health, path: /health, pool: app, tracing: {enabled: false}}
+  - name: teams
+    vip: teams
+    port: 80
+    protocol: http
+    routes:
+      - {name: checkout, owner: shop, hosts: [shop.example.com], pool: checkout}
+  - name: checkout
+    owner: shop
+    vip: teams
+    port: 8000
+    protocol: tcp
+    pool: checkout
 pools:
   - name: app
     balance: header_hash
@@ -883,10 +901,22 @@ pools:
     balance: round_robin
     servers: []
     servers_from: {file: /etc/pharos/servers}
+  - name: checkout
+    owner: shop
+    balance: round_robin
+    servers:
+      - {name: a, address: "10.20.0.1:8080", weight: 1}
   - name: rows
     balance: round_robin
     servers: []
     servers_from: {rows: payments, table: inventory.upstream_servers}
+owners:
+  - name: shop
+    listeners: [teams]
+    hosts: [shop.example.com, "*.shop.example.com"]
+    ports:
+      - {vip: teams, port: 8000, to: 8099}
+    networks: ["10.20.0.0/16"]
 steering: {enabled: false, port: 7500}
 history: {versions: 500, age: 720h}
 registry:

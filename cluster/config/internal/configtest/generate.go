@@ -105,6 +105,9 @@ func Generator() *rapid.Generator[config.Config] {
 		repairUses(&c)
 		repairOthers(&c)
 		addGatewayPool(&c, least)
+		if g.bool("has an owner") {
+			g.addOwner(&c)
+		}
 		return c
 	})
 }
@@ -151,7 +154,7 @@ func (g *generator) fill(v reflect.Value) {
 		if len(f.Protocols) > 0 && !slices.Contains(f.Protocols, string(g.protocol)) {
 			continue
 		}
-		if f.Ref == "vips" || f.Ref == "listeners" || f.Ref == "certificates" && len(g.certificates) == 0 {
+		if f.Ref == "vips" || f.Ref == "owners" || f.Ref == "listeners" || f.Ref == "certificates" && len(g.certificates) == 0 {
 			continue
 		}
 		if f.Required || f.Filled || g.bool("has "+f.Key) {

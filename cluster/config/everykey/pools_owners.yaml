@@ -1,0 +1,1 @@
+  - {name: checkout, owner: shop, servers: [{name: a, address: 10.20.0.1:8080}]}
