@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 
 	"github.com/pharos-lb/pharos/cluster/config"
@@ -29,6 +30,10 @@ func withOrdered(c config.Config, have map[string]fsm.ACMECertificate, s Secrets
 		if cert.ACME == nil || issued.Chain == "" {
 			continue
 		}
+		// The cluster keeps what was issued by name, also after a removal. So it may be another owner's, or predate the grant.
+		if cert.Owner != config.Platform && !c.Grant(cert.Owner).Certifies(issued.Chain) {
+			continue
+		}
 		key, err := s.OpenSecret(config.KeyPurpose(cert.Name), issued.Key)
 		if err != nil {
 			return c, fmt.Errorf("decrypt the key of certificate %s: %w", cert.Name, err)
@@ -38,10 +43,12 @@ func withOrdered(c config.Config, have map[string]fsm.ACMECertificate, s Secrets
 	return c, nil
 }
 
-// sameIssued returns a function that reports whether the cluster has the same certificate as before.
-func sameIssued(was, is map[string]fsm.ACMECertificate) func(*config.Certificate) bool {
+// sameIssued returns a function that reports whether withOrdered gives a certificate the same chain as before.
+func sameIssued(was, is fsm.Desired) func(*config.Certificate) bool {
+	sameGrants := reflect.DeepEqual(was.Snapshot.Config.Owners, is.Snapshot.Config.Owners)
 	return func(c *config.Certificate) bool {
-		return c.ACME == nil || was[c.Name].Chain == is[c.Name].Chain && was[c.Name].Key == is[c.Name].Key
+		a, b := was.ACME[c.Name], is.ACME[c.Name]
+		return c.ACME == nil || a.Chain == b.Chain && a.Key == b.Key && (sameGrants || c.Owner == config.Platform)
 	}
 }
 

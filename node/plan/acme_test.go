@@ -6,6 +6,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/node/nodetest"
 	"github.com/pharos-lb/pharos/proxy"
 )
 
@@ -55,5 +56,23 @@ certificates: [{name: shop, acme: {domains: [shop.example.com], terms_agreed: tr
 				t.Error("the answers stay after the order")
 			}
 		})
+	}
+}
+
+func TestAnOwnerInheritsNoCertificateForOtherHosts(t *testing.T) {
+	chain, key := nodetest.Certificate(t) // for web.example
+	d := fsm.FromSnapshot(config.Snapshot{Config: nodetest.Parse(t, "owners: [{name: shop, hosts: [shop.example]}]\n"+
+		"certificates: [{name: web, owner: shop, acme: {domains: [shop.example], terms_agreed: true}}]")})
+	d.ACME = map[string]fsm.ACMECertificate{"web": {Chain: string(chain), Key: string(key)}}
+	var following Translation
+	for _, hosts := range [][]string{{"shop.example"}, {"shop.example", "web.example"}, {"shop.example"}} {
+		d.Snapshot.Config.Owners = []config.Owner{{Name: "shop", Hosts: hosts}}
+		pc, err := following.Follow(d, nodetest.PlainSecrets{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if served := len(pc.Certificates[0].Chain) > 0; served != slices.Contains(hosts, "web.example") {
+			t.Errorf("with the hosts %v, the issued certificate is served: %v", hosts, served)
+		}
 	}
 }

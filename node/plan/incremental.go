@@ -25,7 +25,7 @@ func (t *Translation) Follow(d fsm.Desired, s Secrets) (proxy.Config, error) {
 		old = *t.of
 	}
 	was, is := old.Snapshot.Config, d.Snapshot.Config
-	certificates := memo.Places(was.Certificates, is.Certificates, func(c *config.Certificate) string { return c.Name }, sameIssued(old.ACME, d.ACME))
+	certificates := memo.Places(was.Certificates, is.Certificates, func(c *config.Certificate) string { return c.Name }, sameIssued(old, d))
 	operated := sameOperation(old.Servers, d.Servers)
 	pools := memo.Places(was.Pools, is.Pools, func(p *config.Pool) string { return p.Name }, operated)
 	sameSettings := reflect.DeepEqual(was.AccessLog, is.AccessLog) && reflect.DeepEqual(was.Tracing, is.Tracing)
