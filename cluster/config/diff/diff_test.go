@@ -130,7 +130,7 @@ func TestDiffOfCertificatesAndRoutes(t *testing.T) {
 		},
 		{
 			name: "a staple and a removal", alter: func(c *config.Config) { c.Certificates[0].OCSP, c.Certificates = nil, c.Certificates[:1] },
-			want: []Change{{"certificate", "api", "change", []string{`ocsp: "MAkKAQCgBDACBQA=" -> none`}}, {"certificate", "mail", "remove", nil}, {"certificate", "others", "remove", nil}, {"certificate", "shop", "remove", nil}, {"certificate", "www", "remove", nil}},
+			want: []Change{{"certificate", "api", "change", []string{`ocsp: "MAkKAQCgBDACBQA=" -> none`}}, {"certificate", "checkout", "remove", nil}, {"certificate", "mail", "remove", nil}, {"certificate", "others", "remove", nil}, {"certificate", "shop", "remove", nil}, {"certificate", "www", "remove", nil}},
 		},
 		{
 			name: "a new certificate", alter: func(c *config.Config) {
@@ -187,7 +187,7 @@ func TestDiffIsEmptyOfEqualConfigsAlone(t *testing.T) {
 		if len(forth) != len(back) {
 			rt.Fatalf("%d changes there, %d back:\n%v\n%v", len(forth), len(back), forth, back)
 		}
-		order := []string{KindVIP, KindNeighbor, KindCertificate, KindListener, KindRoute, KindPool, KindServer, KindSteering, KindHistory, KindRegistry, KindAccessLog, KindTracing}
+		order := []string{KindVIP, KindNeighbor, KindCertificate, KindListener, KindRoute, KindPool, KindServer, KindOwner, KindSteering, KindHistory, KindRegistry, KindAccessLog, KindTracing}
 		if !slices.IsSortedFunc(forth, func(a, b Change) int { return slices.Index(order, a.Kind) - slices.Index(order, b.Kind) }) {
 			rt.Fatalf("the kinds are out of order: %v", forth)
 		}
