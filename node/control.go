@@ -246,9 +246,7 @@ func (n *Node) followStore(ctx context.Context) error {
 		if state.Snapshot.Version > 0 {
 			n.reconciler.Offer(state.Desired)
 		}
-		if state.Trial == nil {
-			n.trialCounter.Stop()
-		}
+		n.trialCounter.Follow(state.Trials())
 		select {
 		case <-next:
 		case <-ctx.Done():

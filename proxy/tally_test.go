@@ -36,7 +36,12 @@ func TestTalliesSayWhatBecameOfRequests(t *testing.T) {
 		return response.StatusCode
 	}
 	ask("/known")
-	p.BeginTallies()
+	owner := ""
+	owners := func(string) func(string) string {
+		now := owner
+		return func(host string) string { return map[string]string{"127.0.0.1": now}[host] }
+	}
+	p.BeginTallies(owners)
 	if ok, broken, lost := ask("/known"), ask("/known/broken"), ask("/lost"); ok != 200 || broken != 503 || lost != 404 {
 		t.Fatalf("the answers are %d, %d and %d", ok, broken, lost)
 	}
@@ -56,8 +61,16 @@ func TestTalliesSayWhatBecameOfRequests(t *testing.T) {
 	if r, rest := got.Routes[listener+"/r"], got.Routes[listener+"/"]; r.Requests != 2 || r.Errors != 1 || rest.Requests != 1 || rest.Errors != 1 {
 		t.Errorf("the routes have %+v", got.Routes)
 	}
+	// A second trial leaves the counts of the first one alone.
+	owner = "shop"
+	p.BeginTallies(owners)
+	ask("/lost")
+	proxytest.Eventually(t, "the request counts for the owner of its host", func() bool { return p.Tallies().Unrouted[[2]string{listener, "shop"}].Errors == 1 })
+	if got := p.Tallies(); got.Listeners[listener].Requests != 4 || got.Routes[listener+"/"].Requests != 1 {
+		t.Errorf("the tallies are %+v", got)
+	}
 	p.EndTallies()
-	if ask("/known"); len(p.Tallies().Listeners)+len(p.Tallies().Routes)+len(p.Tallies().Pools) > 0 {
+	if ask("/known"); len(p.Tallies().Listeners)+len(p.Tallies().Routes)+len(p.Tallies().Unrouted)+len(p.Tallies().Pools) > 0 {
 		t.Errorf("it still counts: %+v", p.Tallies())
 	}
 }

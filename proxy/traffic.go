@@ -72,20 +72,32 @@ func (p *Proxy) traffic(routes bool) Traffic {
 type Tallies struct {
 	Listeners map[string]tally.Counts // These count the results that clients got.
 	Routes    map[string]tally.Counts // The same by listener/route. The requests that match no route are under listener/.
-	Pools     map[string]tally.Counts // These count the results from servers, including attempts that were retried elsewhere.
+	// Unrouted has those of them instead that are for the hosts of an owner, by listener and owner.
+	Unrouted map[[2]string]tally.Counts
+	Pools    map[string]tally.Counts // These count the results from servers, including attempts that were retried elsewhere.
 }
 
 // BeginTallies begins to count the outcomes of requests and connections, for the listeners, routes and pools of
-// the last applied configuration.
-func (p *Proxy) BeginTallies() { p.eachTally((*tally.Tally).Begin) }
+// the last applied configuration that do not count yet. owners returns a function that tells the owner of a host on a
+// listener, or nil if it is not shared.
+func (p *Proxy) BeginTallies(owners func(listener string) func(host string) string) {
+	p.eachTally((*tally.Tally).Begin, func(listener string, s *tally.Split) {
+		if ownerOf := owners(listener); ownerOf != nil {
+			s.Begin(ownerOf)
+		}
+	})
+}
 
 // EndTallies stops the counting that BeginTallies began.
-func (p *Proxy) EndTallies() { p.eachTally((*tally.Tally).End) }
+func (p *Proxy) EndTallies() {
+	p.eachTally((*tally.Tally).End, func(_ string, s *tally.Split) { s.End() })
+}
 
-func (p *Proxy) eachTally(do func(*tally.Tally)) {
+func (p *Proxy) eachTally(do func(*tally.Tally), split func(listener string, s *tally.Split)) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	for _, l := range p.state.listeners {
+	for name, l := range p.state.listeners {
+		split(name, &l.OwnersRest)
 		do(&l.Tally)
 		do(&l.RestTally)
 		for rules, i := l.Frontend().Rules, 0; i < len(rules); i++ {
@@ -101,7 +113,7 @@ func (p *Proxy) eachTally(do func(*tally.Tally)) {
 func (p *Proxy) Tallies() Tallies {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	all := Tallies{map[string]tally.Counts{}, map[string]tally.Counts{}, map[string]tally.Counts{}}
+	all := Tallies{map[string]tally.Counts{}, map[string]tally.Counts{}, map[[2]string]tally.Counts{}, map[string]tally.Counts{}}
 	add := func(to map[string]tally.Counts, name string, t *tally.Tally) {
 		if c := t.Counts(); c.Requests > 0 {
 			to[name] = c
@@ -110,6 +122,9 @@ func (p *Proxy) Tallies() Tallies {
 	for name, l := range p.state.listeners {
 		add(all.Listeners, name, &l.Tally)
 		add(all.Routes, name+"/", &l.RestTally)
+		for owner, t := range l.OwnersRest.All {
+			all.Unrouted[[2]string{name, owner}] = t.Counts()
+		}
 		for rules, i := l.Frontend().Rules, 0; i < len(rules); i++ {
 			add(all.Routes, name+"/"+rules[i].Name, rules[i].Tally)
 		}

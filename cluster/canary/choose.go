@@ -14,11 +14,12 @@ type Candidate struct {
 	ApplyError string
 	Troubled   bool // it does not serve a VIP as it should, which would count against the configuration
 	Leader     bool
+	Busy       bool     // it is the canary of a trial that concerns the same traffic: see Account
 	VIPs       []string // those whose traffic it gets now
 }
 
 // Choose returns the node that tries a configuration: the one that was asked for, if it can, or one that is not the
-// only one to serve a VIP. A node that is not troubled is preferred, and the leader comes last, since it has to judge.
+// only one to serve a VIP. A node that is neither busy nor troubled is preferred, and the leader comes last, since it has to judge.
 func Choose(candidates []Candidate, asked string) (string, error) {
 	var able []Candidate
 	var refusals []string
@@ -44,6 +45,9 @@ func Choose(candidates []Candidate, asked string) (string, error) {
 }
 
 func (c Candidate) penalty() (n int) {
+	if c.Busy {
+		n += 4
+	}
 	if c.Troubled {
 		n += 2
 	}

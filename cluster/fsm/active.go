@@ -21,7 +21,7 @@ type Activate struct {
 
 func (s State) activate(c Activate) (State, error) {
 	cfg := s.Snapshot.Config
-	if c.Trial && s.Trial != nil {
+	if c.Trial {
 		tried, err := s.Tried()
 		if err != nil {
 			return s, err
@@ -43,14 +43,15 @@ func (s State) activate(c Activate) (State, error) {
 	return s, nil
 }
 
-// activeIn returns the active servers of those pools that still need one in a configuration.
+// activeIn returns the active servers of those pools that still need one in the next configuration, or in a trial.
 // Without any, snapshots can have an older format again.
-func activeIn(c config.Config, before map[string]string) map[string]string {
-	if len(before) == 0 {
+func (s State) activeIn(c config.Config) map[string]string {
+	if len(s.Active) == 0 {
 		return nil
 	}
-	active, pools := maps.Clone(before), c.ActivePassive()
-	maps.DeleteFunc(active, func(pool, _ string) bool { return !pools[pool] })
+	active, pools, tried := maps.Clone(s.Active), c.ActivePassive(), map[string]bool{}
+	s.triedPools(func(p *config.Pool) { tried[p.Name] = p.Balance == config.BalanceActivePassive })
+	maps.DeleteFunc(active, func(pool, _ string) bool { return !pools[pool] && !tried[pool] })
 	if len(active) == 0 {
 		return nil
 	}

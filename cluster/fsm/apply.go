@@ -51,17 +51,17 @@ func (s State) apply(c Command) (State, error) {
 	}
 	at := normal(c.At)
 	s.Drill, s.Denied = s.DrillAt(at), s.Denied.current(at)
-	s = s.expireTrial(at)
+	s = s.expireTrials(at)
 	c, err := s.renewed(c)
 	if err != nil {
 		return s, invalid("%w", err)
 	}
-	if s.Trial != nil && (c.ApplyConfig != nil || c.ChangeConfig != nil) {
-		return s, fmt.Errorf("%w: %s", ErrTrialRuns, s.Trial.Waits())
+	if err := s.admit(c); err != nil {
+		return s, err
 	}
 	switch {
 	case c.ApplyConfig != nil:
-		return s.applyConfig(*c.ApplyConfig, c.OrderOfServers, at)
+		return s.applyConfig(*c.ApplyConfig, c.Owner(), c.OrderOfServers, at)
 	case c.CreateToken != nil:
 		return s.createToken(*c.CreateToken, at)
 	case c.UseToken != nil:
@@ -79,7 +79,7 @@ func (s State) apply(c Command) (State, error) {
 	case c.RevokeOperator != nil:
 		return s.revokeOperator(*c.RevokeOperator, at)
 	case c.ChangeConfig != nil:
-		return s.changeConfig(*c.ChangeConfig, c.OrderOfServers, at)
+		return s.changeConfig(*c.ChangeConfig, c.Owner(), c.OrderOfServers, at)
 	case c.BeginTrial != nil:
 		return s.beginTrial(*c.BeginTrial, c.By, at)
 	case c.EndTrial != nil:
@@ -132,16 +132,10 @@ func (c Command) count() int {
 // so that older builds can read them.
 func (s State) WithOrder(c Command) Command {
 	present := s.Snapshot.Config
-	var next config.Config
-	switch {
-	case c.ApplyConfig != nil:
+	next, ok := s.Kept(c)
+	if c.ApplyConfig != nil {
 		next = c.ApplyConfig.Config
-	case c.EndTrial != nil && c.EndTrial.Keep && s.Trial != nil:
-		var err error
-		if next, err = s.Trial.Patch.Apply(present); err != nil {
-			return c // Apply refuses it.
-		}
-	default:
+	} else if !ok {
 		return c
 	}
 	if diff.ReordersServers(present, next) && diff.EqualInAnyServerOrder(present, s.Renewed(next)) {
@@ -150,8 +144,8 @@ func (s State) WithOrder(c Command) Command {
 	return c
 }
 
-// applyConfig makes a configuration the next version. ordered is Command.OrderOfServers.
-func (s State) applyConfig(c ApplyConfig, ordered bool, at time.Time) (State, error) {
+// applyConfig makes a configuration the next version. owner is whose change it is, and ordered is Command.OrderOfServers.
+func (s State) applyConfig(c ApplyConfig, owner string, ordered bool, at time.Time) (State, error) {
 	if c.Base != nil && *c.Base != s.Snapshot.Version {
 		return s, fmt.Errorf("%w: the change is based on version %d, and the current version is %d", ErrConflict, *c.Base, s.Snapshot.Version)
 	}
@@ -161,17 +155,20 @@ func (s State) applyConfig(c ApplyConfig, ordered bool, at time.Time) (State, er
 	if diff.EqualInAnyServerOrder(c.Config, s.Snapshot.Config) && (!ordered || sameServers(s.Snapshot.Config, c.Config)) {
 		return s, nil
 	}
+	if err := s.keepsTrials(c.Config, owner); err != nil {
+		return s, err
+	}
 	if !sameServers(s.Snapshot.Config, c.Config) {
 		s.Servers = serversOf(c.Config, s.Servers, c.Seed, at)
 	}
-	s.Active = activeIn(c.Config, s.Active)
+	s.Active = s.activeIn(c.Config)
 	if h := c.Config.History; h != nil && h.Versions != nil && *h.Versions == 0 {
 		s.APITokens = s.APITokens.valid(at) // Stored logs must replay to the same state.
 	}
 	s.APITokens = s.APITokens.granted(c.Config, at)
-	s.Snapshot, s.LastTrial = config.Snapshot{Version: s.Snapshot.Version + 1, Config: c.Config}, nil
+	s.Snapshot = config.Snapshot{Version: s.Snapshot.Version + 1, Config: c.Config}
 	s.Revision++
-	return s, nil
+	return s.withoutOutcomes(owner), nil
 }
 
 func (s State) createToken(c CreateToken, at time.Time) (State, error) {

@@ -47,7 +47,7 @@ func size(c config.Config) int {
 	return n
 }
 
-func (s State) changeConfig(c ChangeConfig, ordered bool, at time.Time) (State, error) {
+func (s State) changeConfig(c ChangeConfig, owner string, ordered bool, at time.Time) (State, error) {
 	if c.Of != s.Snapshot.Version {
 		return s, fmt.Errorf("%w: the change is based on version %d, and the current version is %d", ErrConflict, c.Of, s.Snapshot.Version)
 	}
@@ -55,5 +55,5 @@ func (s State) changeConfig(c ChangeConfig, ordered bool, at time.Time) (State, 
 	if err != nil {
 		return s, invalid("%w", err)
 	}
-	return s.applyConfig(ApplyConfig{Config: config, Seed: c.Seed}, ordered, at)
+	return s.applyConfig(ApplyConfig{Config: config, Seed: c.Seed}, owner, ordered, at)
 }

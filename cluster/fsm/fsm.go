@@ -24,8 +24,10 @@ type State struct {
 	Revoked map[string]time.Time `json:"revoked,omitempty"`
 	// History has the latest changes, the newest last.
 	History []Record `json:"history,omitempty"`
-	// LastTrial is what became of the last trial, until the configuration changes again.
-	LastTrial *TrialEnd `json:"last_trial,omitempty"`
+	// LastTrial is what became of the platform's last trial, until the platform's next change. LastOwnerTrials has
+	// the same by owner.
+	LastTrial       *TrialEnd            `json:"last_trial,omitempty"`
+	LastOwnerTrials map[string]*TrialEnd `json:"last_owner_trials,omitempty"`
 	// Rotation is the rotation that runs; nil: none.
 	Rotation *Rotation `json:"rotation,omitempty"`
 	// APITokens has the tokens for the control API.
@@ -52,8 +54,10 @@ type Desired struct {
 	// ACME has the certificates from ACME CAs, by name. One whose name the Snapshot does
 	// not have any more stays until it expires, so that a rollback need not order it again.
 	ACME map[string]ACMECertificate `json:"acme,omitempty"`
-	// Trial is a configuration that some or all nodes run in place of the Snapshot; nil: none.
-	Trial *Trial `json:"trial,omitempty"`
+	// Trial is a part of the platform that some or all nodes run in place of that in the Snapshot; nil: none.
+	// OwnerTrials has the same by owner.
+	Trial       *Trial            `json:"trial,omitempty"`
+	OwnerTrials map[string]*Trial `json:"owner_trials,omitempty"`
 	// Rows has the servers that the registry's database has for pools, by config.Pool.Source.
 	Rows map[string]Rows `json:"rows,omitempty"`
 	// Denied has the clients whose packets all nodes drop, by network.
@@ -112,6 +116,9 @@ type Command struct {
 	// servers is new. Older builds make none then, and a replay of their entries must not make one
 	// either. See State.WithOrder.
 	OrderOfServers bool `json:"order_of_servers,omitempty"`
+	// CheckedTrials has the IDs of the other owners' trials with which the leader has found a change or a new trial to
+	// be valid. If another one has begun since, the result is ErrConflict.
+	CheckedTrials []string `json:"checked_trials,omitempty"`
 	// KeepExpired says that At may be ahead of the true time, so nothing is removed because it has expired: see expired.go.
 	KeepExpired bool `json:"keep_expired,omitempty"`
 }

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/config"
@@ -47,8 +48,8 @@ func (s State) record(next State, c Command, at time.Time) State {
 	}
 	r := Record{Version: next.Snapshot.Version, Revision: next.Revision, At: at, By: c.By}
 	if c.OperateServers != nil {
-		operated := *c.OperateServers
-		operated.Base, r.Servers = nil, &operated
+		o := c.OperateServers
+		r.Servers = &OperateServers{Servers: slices.Clone(o.Servers), State: copyOf(o.State), Weight: copyOf(o.Weight), ResetWeight: o.ResetWeight}
 	}
 	if next.Snapshot.Version != s.Snapshot.Version {
 		newPatch := diff.NewPatch
@@ -69,6 +70,13 @@ func (s State) record(next State, c Command, at time.Time) State {
 		next.History = nil
 	}
 	return next
+}
+
+func copyOf[T any](p *T) *T {
+	if p == nil {
+		return nil
+	}
+	return new(*p)
 }
 
 // Oldest returns the version of the oldest configuration that Config can give.

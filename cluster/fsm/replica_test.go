@@ -19,12 +19,18 @@ func genCommand(at time.Time) *rapid.Generator[Command] {
 	node := rapid.SampledFrom([]string{"n1", "n2", "n3", "", "N!"})
 	id := rapid.SampledFrom([]string{"t1", "t2", "t3", ""})
 	secret := rapid.SampledFrom([]string{"a", "b"})
+	owner := rapid.SampledFrom([]string{"", "blog", "shop"})
+	checked := rapid.SampledFrom([][]string{nil, {"t1", "t2", "t3"}})
 	return rapid.Custom(func(t *rapid.T) Command {
 		c := Command{At: at}
 		switch rapid.IntRange(0, 11).Draw(t, "kind") {
 		case 0:
 			c.ApplyConfig = &ApplyConfig{Config: configOf(rapid.SampledFrom([]string{"web", "mail", "NOT VALID"}).Draw(t, "vip"))}
 			c.ApplyConfig.Config.Pools = pools(rapid.SliceOfDistinct(rapid.SampledFrom([]string{"p/a", "p/b", "q/a"}), func(s string) string { return s }).Draw(t, "servers")...)
+			if rapid.Bool().Draw(t, "grants") {
+				c.ApplyConfig.Config.Owners = []config.Owner{{Name: "blog"}, {Name: "shop"}}
+			}
+			c.Note, c.CheckedTrials = &Note{Keep: 5, Owner: owner.Draw(t, "owner")}, checked.Draw(t, "checked")
 			c.ApplyConfig.Seed = rapid.SliceOfN(rapid.Byte(), 0, 2).Draw(t, "seed")
 			if rapid.Bool().Draw(t, "conditional") {
 				c.ApplyConfig.Base = ptr(rapid.Uint64Range(0, 4).Draw(t, "base"))
@@ -57,12 +63,17 @@ func genCommand(at time.Time) *rapid.Generator[Command] {
 			c.By = node.Draw(t, "by")
 			tried := configOf("web")
 			tried.Pools = pools("p/a", "p/c")
+			of := owner.Draw(t, "owner")
+			if c.CheckedTrials = checked.Draw(t, "checked"); of != config.Platform {
+				tried = config.Config{Pools: pools(of + "/a")}
+			}
 			c.BeginTrial = &BeginTrial{
-				ID: id.Draw(t, "id"), Of: rapid.Uint64Range(0, 3).Draw(t, "of"), Patch: diff.NewPatch(config.Config{}, tried), Seed: []byte{1},
+				Owner: of,
+				ID:    id.Draw(t, "id"), Of: rapid.Uint64Range(0, 3).Draw(t, "of"), Patch: diff.NewPatch(config.Config{}, tried), Seed: []byte{1},
 				Canary: node.Draw(t, "canary"), For: time.Duration(rapid.IntRange(0, 200).Draw(t, "for")) * time.Minute,
 			}
 		case 11:
-			c.EndTrial = &EndTrial{ID: id.Draw(t, "id"), Keep: rapid.Bool().Draw(t, "keep"), Figures: []canary.Figure{{Canary: canary.Measured{Requests: 1}}}}
+			c.EndTrial = &EndTrial{ID: id.Draw(t, "id"), Owner: owner.Draw(t, "owner"), Keep: rapid.Bool().Draw(t, "keep"), Figures: []canary.Figure{{Canary: canary.Measured{Requests: 1}}}}
 		case 4:
 			c.RemoveMember = &RemoveMember{Name: node.Draw(t, "node")}
 		}

@@ -32,7 +32,7 @@ func (s State) EachSecret(do func(purpose, sealed string) error) error {
 	return err
 }
 
-// MapCredentials does config.Config.MapCredentials for the configuration, the trial and the history.
+// MapCredentials does config.Config.MapCredentials for the configuration, the trials and the history.
 func (s State) MapCredentials(change func(credential.Credential) string) State {
 	s, _ = s.mapConfigs(func(c config.Config) (config.Config, error) { return c.MapCredentials(change), nil }) // never fails
 	return s
@@ -162,7 +162,7 @@ func (s State) renumbered() State {
 }
 
 // mapSecrets returns a copy of the state in which each encrypted secret is replaced by the result of
-// change: those of the configuration, of the trial, of the history, of the shared keys and of a rotation.
+// change: those of the configuration, of the trials, of the history, of the shared keys and of a rotation.
 func (s State) mapSecrets(change func(purpose, sealed string) (string, error)) (State, error) {
 	s, err := s.mapConfigs(func(c config.Config) (config.Config, error) { return c.MapKeys(change) })
 	if err != nil {
@@ -208,7 +208,7 @@ func (s State) mapSecrets(change func(purpose, sealed string) (string, error)) (
 	return s, nil
 }
 
-// mapConfigs returns a copy of the state in which the configuration, and the objects of the trial and of the history,
+// mapConfigs returns a copy of the state in which the configuration, and the objects of the trials and of the history,
 // are replaced by the result of change.
 func (s State) mapConfigs(change func(config.Config) (config.Config, error)) (_ State, err error) {
 	mapped := func(p diff.Patch) (diff.Patch, error) {
@@ -219,12 +219,12 @@ func (s State) mapConfigs(change func(config.Config) (config.Config, error)) (_ 
 	if s.Snapshot.Config, err = change(s.Snapshot.Config); err != nil {
 		return s, err
 	}
-	if s.Trial != nil {
-		trial := *s.Trial
+	for _, t := range s.Trials() {
+		trial := *t
 		if trial.Patch, err = mapped(trial.Patch); err != nil {
 			return s, err
 		}
-		s.Trial = &trial
+		put(&s.Trial, &s.OwnerTrials, t.Owner, &trial)
 	}
 	s.History = slices.Clone(s.History)
 	for i, r := range s.History {

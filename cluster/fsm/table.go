@@ -173,22 +173,18 @@ func (s State) acceptRows(c AcceptRows, at time.Time) (State, error) {
 	return s, nil
 }
 
-// Sources returns the sources of all pools that nodes run: those of the configuration, and of one on
-// trial.
+// Sources returns the sources of all pools that nodes run: those of the configuration, and of the
+// trials.
 func (s State) Sources() map[string]bool {
 	all := map[string]bool{}
-	configs := []config.Config{s.Snapshot.Config}
-	if s.Trial != nil {
-		if c, err := s.Trial.Patch.Apply(s.Snapshot.Config); err == nil {
-			configs = append(configs, c)
+	note := func(p *config.Pool) {
+		if source := p.Source(); source != "" {
+			all[source] = true
 		}
 	}
-	for _, c := range configs {
-		for _, p := range c.Pools {
-			if source := p.Source(); source != "" {
-				all[source] = true
-			}
-		}
+	for i := range s.Snapshot.Config.Pools {
+		note(&s.Snapshot.Config.Pools[i])
 	}
+	s.triedPools(note)
 	return all
 }

@@ -19,7 +19,10 @@ import (
 // trial is what "apply --canary -o json" says of a trial.
 type trial struct {
 	State, Canary, Reason string
-	Figures               []struct{ Others struct{ Errors int } }
+	Figures               []struct {
+		Name           string
+		Canary, Others struct{ Requests, Errors int }
+	}
 }
 
 // TestTrials: what breaks a route or makes it slow is taken back from one node, and clients of the others
@@ -28,7 +31,7 @@ func TestTrials(t *testing.T) {
 	tight(t)
 	s := bringUp(t, "trials", "--topology", withPatientBFD(t))
 	s.awaitNextHops(hop1, hop2, hop3)
-	shop := s.startShopping()
+	shop := s.startShopping("")
 
 	route := "listeners:\n  - {name: web, vip: web, port: 80, protocol: http, pool: web}"
 	for _, bad := range []struct{ name, route, pool, want string }{
@@ -66,6 +69,81 @@ func TestTrials(t *testing.T) {
 		if n != leader {
 			s.await(n+" to go back", func() error { return s.runsVersion(n, before+1) })
 		}
+	}
+}
+
+// TestTrialsOfOwners: two owners have their canaries on the same node and listener, while a third one and the platform
+// make changes. The errors of the one that is rolled back do not count against the other.
+func TestTrialsOfOwners(t *testing.T) {
+	patient(t)
+	s := bringUp(t, "teams", "--topology", withPatientBFD(t))
+	s.awaitNextHops(hop1, hop2, hop3)
+	grants := "owners:\n"
+	for _, owner := range []string{"blog", "mail", "shop"} {
+		grants += fmt.Sprintf("  - {name: %s, listeners: [web], hosts: [%[1]s.example.com], networks: [10.0.16.0/20]}\n", owner)
+	}
+	// apply returns the command that sends an owner's requests to a new pool.
+	apply := func(owner, pool, server string, flags ...string) []string {
+		document := fmt.Sprintf("listeners: [{name: web, routes: [{name: %s, host: %[1]s.example.com, pool: %s}]}]\npools: [{name: %[2]s, servers: [{name: s, address: %q}]}]\n", owner, pool, server)
+		return append([]string{"pharos", "apply", "--owner", owner, "-f", s.write(owner+".yaml", document)}, flags...)
+	}
+	s.must("n1", "pharos", "apply", "-f", s.clusterYAML("listeners:\n", grants+"listeners:\n"))
+	s.must("n1", apply("blog", "blog1", "10.0.21.2:8080")...)
+	s.must("n1", apply("shop", "shop1", "10.0.21.2:8080", "--wait")...)
+	before, shop := s.version("n1"), s.startShopping("shop.example.com")
+
+	var canaries sync.WaitGroup
+	defer canaries.Wait()
+	var bad, good result
+	canaries.Go(func() {
+		bad = s.on("n1", apply("blog", "blog2", "10.0.21.2:9", "--canary", "1m", "--canary-node", "n2", "-o", "json")...)
+	})
+	canaries.Go(func() {
+		good = s.on("n3", apply("shop", "shop2", "10.0.22.2:8080", "--canary", "20s", "--canary-node", "n2", "-o", "json")...)
+	})
+	s.await("both canaries to run", func() error {
+		if out := s.must("n2", "pharos", "trial"); !strings.Contains(out, "owner blog is on trial on n2") || !strings.Contains(out, "owner shop is on trial on n2") {
+			return errors.New(out)
+		}
+		return nil
+	})
+	s.must("n2", apply("mail", "mail1", "10.0.23.2:8080", "--wait")...)
+	s.must("n2", "pharos", "set", "pools.web.balance", "least_conn", "--wait")
+	s.refused("n2", apply("blog", "blog3", "10.0.23.2:8080"), "pharos trial abort --owner blog")
+	s.refused("n2", apply("mail", "blog2", "10.0.23.2:8080"), "owner mail", "trial of owner blog")
+	blog := s.startShopping("blog.example.com")
+	canaries.Wait()
+
+	for owner, want := range map[string]struct {
+		result
+		exit  int
+		state string
+	}{"blog": {bad, 1, "taken_back"}, "shop": {good, 0, "kept"}} {
+		var got struct{ Trial trial }
+		if err := json.Unmarshal([]byte(want.stdout), &got); err != nil || want.code != want.exit || got.Trial.State != want.state || len(got.Trial.Figures) == 0 {
+			t.Fatalf("the canary of %s: exit code %d, %v\n%s%s", owner, want.code, err, want.stdout, want.stderr)
+		}
+		for _, f := range got.Trial.Figures {
+			if !strings.Contains(f.Name, owner) || (f.Canary.Errors > 0) != (owner == "blog") || f.Others.Errors > 0 {
+				t.Errorf("the canary of %s has the figure %+v", owner, f)
+			}
+		}
+	}
+	for _, n := range []string{"n1", "n2", "n3"} {
+		s.await(n+" to run the three changes", func() error { return s.runsVersion(n, before+3) })
+	}
+	if out := s.must("n3", "pharos", "get", "pools"); !strings.Contains(out, "shop2") || !strings.Contains(out, "blog1") || !strings.Contains(out, "mail1") || !strings.Contains(out, "least_conn") {
+		t.Errorf("the pools are\n%s", out)
+	}
+	failed := blog.take()
+	if delete(failed, "n2"); len(failed)+len(shop.take()) > 0 {
+		t.Errorf("other clients than those of blog on n2 had errors: blog's from %v", failed)
+	}
+
+	s.must("n1", apply("blog", "blog3", "10.0.23.2:8080", "--confirm", "1h")...)
+	s.refused("n1", []string{"pharos", "confirm"}, "--owner blog")
+	if out := s.must("n1", "pharos", "confirm", "--owner", "blog"); !strings.Contains(out, "for owner blog was kept") {
+		t.Errorf("confirm says %s", out)
 	}
 }
 
@@ -115,6 +193,7 @@ func (s *testbed) runsVersion(node string, want uint64) error {
 
 // shopping is clients that ask for a route. Each knows which node it is connected to.
 type shopping struct {
+	host   string // of the requests for the route; empty: the VIP
 	mu     sync.Mutex
 	errors map[string]int // by node
 	stop   func()
@@ -129,8 +208,8 @@ func (l *shopping) take() map[string]int {
 	return failed
 }
 
-func (s *testbed) startShopping() *shopping {
-	l := &shopping{errors: map[string]int{}}
+func (s *testbed) startShopping(host string) *shopping {
+	l := &shopping{host: host, errors: map[string]int{}}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	// Each node gets four clients. Left to the router's hash, the canary would have none in one of 130 runs, and a
@@ -156,12 +235,17 @@ func (s *testbed) shop(ctx context.Context, l *shopping, wanted string) {
 	pace := time.NewTicker(10 * time.Millisecond)
 	defer pace.Stop()
 	for ctx.Err() == nil {
-		path := "shop"
+		path, host := "shop", l.host
 		if node == "" {
-			path = "" // any server tells which node has asked it
+			path, host = "", "" // any server tells which node has asked it
 		}
 		err := func() error {
-			response, err := client.Get(vip4 + path)
+			request, err := http.NewRequest(http.MethodGet, vip4+path, nil)
+			if err != nil {
+				return err
+			}
+			request.Host = host
+			response, err := client.Do(request)
 			if err != nil {
 				return err
 			}

@@ -19,12 +19,12 @@ import (
 
 // Facts is what the node has observed at one moment. All gates are judged by the same facts.
 type Facts struct {
-	Self     string       // the node's name
-	Started  time.Time    // when this process began to apply configurations
-	Running  *fsm.Desired // the state that the node runs
-	Needs    Needs        // those of Running
-	Revision uint64       // the newest revision that the node has received
-	Canary   string       // the node that runs a trial alone; empty: none
+	Self     string            // the node's name
+	Started  time.Time         // when this process began to apply configurations
+	Running  *fsm.Desired      // the state that the node runs
+	Needs    Needs             // those of Running
+	Revision uint64            // the newest revision that the node has received
+	Canaries map[string]string // the node that runs a trial alone, by owner
 
 	Stopping, Draining bool
 

@@ -155,7 +155,10 @@ func (d *Decider) weighOthers(o *Observation, v config.VIP, s *snapshot, was Gat
 		if !loses && d.absence.missedChangesOf(m, s.Revision) {
 			o.Ahead = m.Name
 		}
-		if len(gains) == 0 || o.Better != "" || !was.yields() && !s.runsTheSame(m) {
+		if !was.yields() {
+			gains = s.comparable(m, gains)
+		}
+		if len(gains) == 0 || o.Better != "" {
 			continue
 		}
 		o.Better = m.Name
@@ -172,13 +175,22 @@ func (d *Decider) weighOthers(o *Observation, v config.VIP, s *snapshot, was Gat
 	}
 }
 
-// runsTheSame reports whether another node's pools can be compared with this one's. A node with an older configuration may not
-// know a pool. A canary has to show its faults on its own share of the traffic.
-func (s *snapshot) runsTheSame(m member.Meta) bool {
-	if s.Canary != "" && (s.Canary == m.Name || s.Canary == s.Self) {
-		return false
+// comparable returns those needs for which another node can be compared with this one. A node with an older configuration
+// may not know a pool. A canary has to show its faults on its own share of the traffic, but an owner's canary must not
+// take the failover away from the pools of others.
+func (s *snapshot) comparable(m member.Meta, needs []member.Need) []member.Need {
+	tried := func(owner string) bool {
+		node, ok := s.Canaries[owner]
+		return ok && (node == m.Name || node == s.Self)
 	}
-	return m.AppliedVersion >= s.Running.Snapshot.Version
+	if tried(config.Platform) || m.AppliedVersion < s.Running.Snapshot.Version {
+		return nil
+	}
+	if len(s.Canaries) == 0 || len(needs) == 0 {
+		return needs
+	}
+	index := s.Running.Snapshot.Config.Index()
+	return slices.DeleteFunc(needs, func(n member.Need) bool { return tried(index.OwnerOf("pool", n.Pool)) })
 }
 
 // expectsOthers reports whether the heartbeats of other nodes may be missing only because this process has just started, or

@@ -26,17 +26,16 @@ type activePool struct {
 // activeStateOf reads a state. A trial on one node changes nothing about a pool that the other nodes use too.
 func activeStateOf(d fsm.Desired) activeState {
 	s := activeState{revision: d.Revision, pools: activePools(d)}
-	if d.Trial == nil {
-		return s
-	}
-	tried, err := d.Tried()
-	if err != nil {
-		return s // The reconciler reports it.
-	}
-	for name, p := range activePools(tried) {
-		_, kept := s.pools[name]
-		if p.onTrial, p.canary = !kept, d.Trial.Canary; p.onTrial || p.canary == "" {
-			s.pools[name] = p
+	for _, t := range d.Trials() {
+		part, err := t.Part(d.Snapshot.Config)
+		if err != nil {
+			continue // The reconciler reports it.
+		}
+		for name, p := range activePools(fsm.Desired{Snapshot: config.Snapshot{Config: part}, Active: d.Active}) {
+			_, kept := s.pools[name]
+			if p.onTrial, p.canary = !kept, t.Canary; p.onTrial || p.canary == "" {
+				s.pools[name] = p
+			}
 		}
 	}
 	return s

@@ -39,7 +39,7 @@ func (r *Reconciler) try(ctx context.Context, desired fsm.Desired) {
 		}
 		r.failed, r.failure, r.retryAt = &desired, err, time.Now().Add(retryInterval)
 		r.bgp.last = nil
-		if first {
+		if first || r.running != nil && len(r.running.Trials()) > 0 { // A trial can time out in the same revision.
 			r.applyWithoutConfig(ctx, desired)
 		}
 		return
@@ -47,7 +47,7 @@ func (r *Reconciler) try(ctx context.Context, desired fsm.Desired) {
 	was := r.running
 	r.running, r.toSave = &served, &served
 	r.failed, r.failure = nil, nil
-	if was == nil || was.Snapshot.Version != version {
+	if was == nil || was.Snapshot.Version != version || len(was.OwnerTrials) != len(desired.OwnerTrials) {
 		r.logger.Info("configuration applied", "version", version, "revision", desired.Revision)
 	} else {
 		r.logger.Info("servers' states or shared keys applied", "version", version, "revision", desired.Revision)
@@ -60,11 +60,12 @@ func (r *Reconciler) applyWithoutConfig(ctx context.Context, desired fsm.Desired
 	if r.running == nil {
 		return
 	}
-	mixed := withStateOf(*r.running, desired)
+	mixed := withStateOf(r.trial.withoutEnded(*r.running, desired), desired)
 	if err := r.serve(ctx, mixed); err != nil {
 		r.logger.Error("could not apply the servers' states and the shared keys either", "revision", desired.Revision, "error", err)
 		return
 	}
+	r.parts.wanted = r.trial.withoutEnded(r.parts.whole(*r.running), desired).Snapshot.Config
 	r.running, r.toSave = &mixed, &mixed
 }
 

@@ -57,8 +57,8 @@ type Reconciler struct {
 	retryAt    time.Time
 	postponed  postponement
 	parts      ownerParts
-	nextRound  time.Time        // New turns for BGP sessions begin no earlier, so that the second node of the last round is back.
-	trial      ownTrial         // the last one that the cluster has started
+	nextRound  time.Time // New turns for BGP sessions begin no earlier, so that the second node of the last round is back.
+	trial      ownTrials
 	translated plan.Translation // This caches the translation of the configuration that the proxy got last.
 	hops       plan.HopCount    // This has the numbers of next hops for the running configuration.
 	probed     *fsm.Desired     // the configuration whose listeners are probed; nil: none are
@@ -133,7 +133,7 @@ func New(self nodefile.Config, speaker bgpSpeaker, addrs addresses, dp dataPlane
 		kernel:    kernelPlane{self: self, proxy: dp, forwarding: o.Forwarding},
 		checks:    vipcheck.New(self.CheckCommands, logger),
 		confirmer: poolConfirmer{proxy: dp, kernel: o.Forwarding},
-		trial:     ownTrial{self: self.Name, logger: logger},
+		trial:     ownTrials{self: self.Name, logger: logger},
 		draining:  o.Draining, drained: o.Draining,
 		news: make(chan struct{}, 1), requests: make(chan func(context.Context)), ended: make(chan struct{}), latest: make(chan fsm.Desired, 1),
 	}

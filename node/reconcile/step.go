@@ -28,7 +28,7 @@ func (r *Reconciler) step(ctx context.Context) {
 		r.relocate(ctx, now)
 		r.forward(ctx, now)
 		r.moveGates(now)
-		for _, t := range append(r.gates.Deadlines(r.started), r.trial.until, r.postponed.until) {
+		for _, t := range append(r.gates.Deadlines(r.started), r.trial.next(), r.postponed.until) {
 			if t.After(now) && t.Before(next) {
 				next = t
 			}
@@ -101,15 +101,12 @@ func (r *Reconciler) followServices() {
 func (r *Reconciler) moveGates(now time.Time) {
 	c := &r.running.Snapshot.Config
 	f := announce.Facts{
-		Self: r.self.Name, Started: r.started, Running: r.running, Revision: r.trial.of.Revision,
+		Self: r.self.Name, Started: r.started, Running: r.running, Revision: r.trial.of.Revision, Canaries: r.trial.of.Canaries(),
 		Stopping: r.stopping, Draining: r.draining, TakingOver: r.takingOver, Inherited: r.inherited, ProbeFrom: r.probeFrom,
 		AddressErrors: r.loopback.errors, Proxy: r.proxy.Summary(), Checks: r.checks.Results(), Supplies: r.proxy.Supplies(),
 		SteeringStarts: r.steering != nil && !r.steering.Ready() && c.EffectiveSteering().On(),
 		Sessions:       r.bgp.speaker.Status, NotForwarded: r.kernel.notForwarded, Lag: r.proxy.Lag,
 		NextHops: func(v config.VIP, a netip.Addr) int { return r.hops.Count(r.running, r.self, v, a) },
-	}
-	if t := r.trial.of.Trial; t != nil {
-		f.Canary = t.Canary
 	}
 	if r.selfCheck != nil {
 		f.Probes = r.selfCheck.State()

@@ -4,63 +4,105 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/config/diff"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
-// ownTrial is what a node knows of a trial: see fsm.Trial.
-type ownTrial struct {
+// ownTrials is what a node knows of the trials: see fsm.Trial.
+type ownTrials struct {
 	self   string
 	logger *slog.Logger
 
+	of   fsm.Desired           // the newest state of the cluster, with or without trials
+	ran  fsm.Desired           // the state of the cluster that the running one was made from
+	last map[string]heardTrial // by owner
+}
+
+// heardTrial is the last trial that an owner has started.
+type heardTrial struct {
 	id    string
-	of    fsm.Desired // the newest state of the cluster, with or without a trial
-	here  bool        // this node takes part
-	until time.Time   // by this node's monotonic clock; zero: the trial is not here
+	until time.Time // by this node's monotonic clock; zero: the node takes no part in it, or not any more
 }
 
-// over reports whether the node has to roll back to the cluster's configuration automatically.
-func (o *ownTrial) over(now time.Time) bool { return o.here && !now.Before(o.until) }
-
-// own returns what this node has to carry out of a state of the cluster. The result has a Trial only if
-// its configuration is the one on trial. began is when this process started.
-func (o *ownTrial) own(d fsm.Desired, began, now time.Time) fsm.Desired {
-	t := d.Trial
-	o.of = d
-	if t == nil {
-		o.here, o.until = false, time.Time{}
-		return d
+// next returns when the first trial ends that this node takes part in; zero: there is none.
+func (o *ownTrials) next() (first time.Time) {
+	for _, t := range o.last {
+		if !t.until.IsZero() && (first.IsZero() || t.until.Before(first)) {
+			first = t.until
+		}
 	}
-	if t.ID != o.id {
-		// If this process has started since, the configuration on trial may have ended the one before.
-		takesPart := (t.Canary == "" || t.Canary == o.self) && !t.Began.Before(began)
-		o.id, o.here, o.until = t.ID, takesPart, time.Time{}
-		if takesPart {
+	return first
+}
+
+// over reports whether the node has to roll back a trial automatically.
+func (o *ownTrials) over(now time.Time) bool {
+	next := o.next()
+	return !next.IsZero() && !now.Before(next)
+}
+
+// own returns what this node has to carry out of a state of the cluster. The result has only the trials that are
+// in its configuration. began is when this process started.
+func (o *ownTrials) own(d fsm.Desired, began, now time.Time) fsm.Desired {
+	known := o.last
+	o.of, o.last = d, map[string]heardTrial{}
+	for owner, t := range known {
+		o.last[owner] = heardTrial{id: t.id}
+	}
+	var here []*fsm.Trial
+	for _, t := range d.Trials() {
+		var until time.Time
+		switch {
+		case known[t.Owner].id == t.ID:
+			until = known[t.Owner].until
+		case t.Began.Before(began): // The configuration on trial may have ended the process before this one.
+		case t.Canary == "" || t.Canary == o.self:
 			// The clocks of the nodes are not compared: the time begins when the node hears of the trial.
-			o.until = now.Add(t.Expires.Sub(t.Began))
+			until = now.Add(t.Expires.Sub(t.Began))
 		}
-	}
-	if o.over(now) {
-		o.logger.Warn("the trial has timed out, so the node returns to the previous configuration", "version", d.Snapshot.Version, "by", t.By)
-		o.here, o.until = false, time.Time{}
-	}
-	if o.here {
-		tried, err := d.Tried()
-		if err == nil {
-			return tried
+		if now.Before(until) {
+			here = append(here, t)
+		} else if !until.IsZero() {
+			o.logger.Warn("the trial has timed out, so the node returns to the previous configuration", "version", d.Snapshot.Version, "by", t.By, "owner", t.Owner)
+			until = time.Time{}
 		}
+		o.last[t.Owner] = heardTrial{t.ID, until}
+	}
+	tried, err := d.WithTrials(here...).Tried()
+	if err != nil {
 		o.logger.Error("could not build the trial configuration", "error", err)
+		return d.WithTrials()
 	}
-	d.Trial = nil
-	return d
+	return tried
 }
 
-// agreed returns the state of the cluster for a state that own has returned. Other nodes and the next
+// agreed returns the state of the cluster for the running one, which own has returned. Other nodes and the next
 // process of this node must not take a configuration on trial for that of the cluster.
-func (o *ownTrial) agreed(d fsm.Desired) fsm.Desired {
-	if d.Trial == nil {
-		return d
+func (o *ownTrials) agreed(running fsm.Desired) fsm.Desired {
+	if running.Revision == o.of.Revision {
+		o.ran = o.of.WithTrials()
 	}
-	of := o.of
-	of.Revision, of.Trial = d.Revision, nil
-	return of
+	switch {
+	case len(running.Trials()) == 0:
+		return running
+	case running.Revision == o.of.Revision:
+		return o.ran
+	}
+	return withStateOf(o.ran, o.of) // The newest version has failed here, or waits.
+}
+
+// withoutEnded returns the running state without the trials that a newer one has rolled back. It is for a node that
+// cannot apply the newer one, and must not continue with a bad change because of that.
+func (o *ownTrials) withoutEnded(running, newer fsm.Desired) fsm.Desired {
+	var stay []*fsm.Trial
+	for _, t := range running.Trials() {
+		cfg := running.Snapshot.Config
+		if now := newer.TrialOf(t.Owner); now != nil && now.ID == t.ID || diff.Equal(cfg.Part(t.Owner), newer.Snapshot.Config.Part(t.Owner)) {
+			stay = append(stay, t)
+			continue
+		}
+		running = withStateOf(running, o.ran)
+		running.Snapshot = config.Snapshot{Version: o.ran.Snapshot.Version, Config: cfg.With(t.Owner, o.ran.Snapshot.Config.Part(t.Owner))}
+	}
+	return running.WithTrials(stay...)
 }

@@ -2,13 +2,17 @@ package reconcile
 
 import (
 	"errors"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/config/diff"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/node/nodetest"
+	"github.com/pharos-lb/pharos/proxy"
 )
 
 // onTrial is the cluster's state with version 1, which has the VIP a, and a trial that adds the VIP b.
@@ -26,8 +30,8 @@ func wantRunning(t *testing.T, r *Reconciler, version, revision uint64, trial st
 	t.Helper()
 	synctest.Wait()
 	v := r.View()
-	if _, b := v.Gates["b"]; v.Version != version || v.Revision != revision || v.Trial != trial || b != (trial != "") {
-		t.Errorf("version %d of revision %d runs, on trial %q, with the VIPs %v; want version %d, revision %d, trial %q", v.Version, v.Revision, v.Trial, v.Gates, version, revision, trial)
+	if _, b := v.Gates["b"]; v.Version != version || v.Revision != revision || strings.Join(v.Trials, " ") != trial || b != (trial != "") {
+		t.Errorf("version %d of revision %d runs, on trial %q, with the VIPs %v; want version %d, revision %d, trial %q", v.Version, v.Revision, v.Trials, v.Gates, version, revision, trial)
 	}
 	// This is also what the disk has, and what other nodes are told without a leader.
 	if d := v.Desired; d.Trial != nil || len(d.Snapshot.Config.VIPs) != 1 || d.Snapshot.Version != 1 {
@@ -109,5 +113,68 @@ func TestATrialThatCannotBeAppliedIsForgottenAtItsEnd(t *testing.T) {
 		if v := r.View(); v.Failure != nil {
 			t.Errorf("it still says %v", v.Failure)
 		}
+	})
+}
+
+// withOwners is a state in which the owners shop, blog and mail try a pool each: on this node for a minute, on all
+// nodes for an hour, and on another node.
+func withOwners(version, revision uint64, began time.Time) fsm.Desired {
+	d := nodetest.OneVIP(version, "a")
+	d.Revision = revision
+	d.Snapshot.Config.Owners = []config.Owner{{Name: "blog"}, {Name: "mail"}, {Name: "shop"}}
+	trial := func(owner, canary string, lasts time.Duration) *fsm.Trial {
+		part := config.Config{Pools: []config.Pool{{Name: owner, Servers: []config.Server{{Name: "s", Address: "127.0.0.1:9"}}}}}
+		return &fsm.Trial{ID: owner, Owner: owner, Canary: canary, Began: began, Expires: began.Add(lasts), Patch: fsm.TrialPatch(d.Snapshot.Config, owner, part)}
+	}
+	return d.WithTrials(trial("shop", "n1", time.Minute), trial("blog", "", time.Hour), trial("mail", "n2", time.Hour))
+}
+
+func TestEachOwnersTrialHasItsOwnClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newFakes()
+		p.refuse = func(c proxy.Config) error {
+			if len(c.Listeners) > 1 {
+				return errors.New("port 81 is taken")
+			}
+			return nil
+		}
+		r := reconcilerFor(t, p, false)
+		want := func(version uint64, trials ...string) {
+			t.Helper()
+			synctest.Wait()
+			v := r.View()
+			var pools []string
+			for _, pool := range v.Config.Pools {
+				if pool.Owner != config.Platform {
+					pools = append(pools, pool.Name)
+				}
+			}
+			if !slices.Equal(v.Trials, trials) || !slices.Equal(pools, trials) {
+				t.Errorf("the trials %v run with the pools %v, want %v", v.Trials, pools, trials)
+			}
+			if d := v.Desired; d.Snapshot.Version != version || len(d.Trials()) > 0 || len(d.Snapshot.Config.Part("blog").Pools) > 0 {
+				t.Errorf("the disk gets version %d, want %d, with %+v", d.Snapshot.Version, version, d.Snapshot.Config.Pools)
+			}
+		}
+		synctest.Wait()
+		began := time.Now()
+		r.Offer(withOwners(1, 4, began))
+		want(1, "blog", "shop")
+		time.Sleep(30 * time.Second)
+		r.Offer(withOwners(2, 5, began)) // The platform has made a change.
+		want(2, "blog", "shop")
+		time.Sleep(31 * time.Second)
+		want(2, "blog")
+		// A version that does not run here is not the one that a restart loads, and does not prolong a trial.
+		broken := withOwners(3, 6, began)
+		second := broken.Snapshot.Config.Listeners[0]
+		second.Name, second.Port = "second", 81
+		broken.Snapshot.Config.Listeners = append(broken.Snapshot.Config.Listeners, second)
+		r.Offer(broken)
+		if want(2, "blog"); r.View().Failure == nil {
+			t.Fatal("version 3 has not failed")
+		}
+		time.Sleep(time.Hour)
+		want(2)
 	})
 }

@@ -27,7 +27,7 @@ type View struct {
 	OwnerFailures  map[string]error // This says why Config lacks the newest parts of these owners.
 	Config         config.Config
 	Desired        fsm.Desired              // the state of the cluster that the configuration is from
-	Trial          string                   // id of the trial that runs here; empty: none
+	Trials         []string                 // the IDs of the trials that run here
 	Gates          map[string]announce.Gate // by VIP: open if one of its addresses is
 	AddressGates   map[netip.Addr]announce.Gate
 	Shortfalls     member.Shortfalls
@@ -86,8 +86,8 @@ func (r *Reconciler) publish() {
 	if r.running != nil {
 		v.Version, v.Revision, v.Applied = r.running.Snapshot.Version, r.running.Revision, true
 		v.Config, v.Desired = r.running.Snapshot.Config, r.trial.agreed(r.parts.whole(*r.running))
-		if t := r.running.Trial; t != nil {
-			v.Trial = t.ID
+		for _, t := range r.running.Trials() {
+			v.Trials = append(v.Trials, t.ID)
 		}
 	}
 	if r.failed != nil {

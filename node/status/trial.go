@@ -1,6 +1,7 @@
 package status
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -10,39 +11,71 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/canary"
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/node/announce"
 	"github.com/pharos-lb/pharos/node/plan"
+	"github.com/pharos-lb/pharos/node/reconcile"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/backend"
 	"github.com/pharos-lb/pharos/proxy/observe/tally"
 )
 
-// TrialCounter remembers for which trial the proxy counts the outcomes of requests. Nothing is counted without one.
+// TrialCounter has the proxy count the outcomes of requests for the trials. Nothing is counted without one.
 type TrialCounter struct {
 	Proxy *proxy.Proxy
 
-	mu sync.Mutex
-	id string
+	mu       sync.Mutex
+	accounts map[string]*canary.Account // by the trial's ID
 }
 
-// start counts from zero if another trial was counted before.
-func (c *TrialCounter) start(id string) {
+// look returns the account of a trial, which starts with the first call. cfg is the running configuration.
+func (c *TrialCounter) look(t *fsm.Trial, self string, cfg config.Config, canaries map[string]string) canary.Account {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.id != id {
-		c.id = id
-		c.Proxy.BeginTallies()
+	if c.accounts == nil {
+		c.accounts = map[string]*canary.Account{}
 	}
+	if c.accounts[t.ID] == nil {
+		c.accounts[t.ID] = &canary.Account{Owner: t.Owner}
+	}
+	c.Proxy.BeginTallies(func(listener string) func(string) string { return canary.Grantee(cfg, listener) }) // also for what is new since
+	tallies, counters := c.Proxy.Tallies(), map[canary.Subject]canary.Counts{}
+	for kind, all := range map[string]map[string]tally.Counts{canary.Listener: tallies.Listeners, canary.Route: tallies.Routes, canary.Pool: tallies.Pools} {
+		for name, counts := range all {
+			counters[canary.Subject{Kind: kind, Name: name}] = canaryCounts(counts)
+		}
+	}
+	for of, counts := range tallies.Unrouted {
+		counters[canary.Unrouted(of[0], of[1])] = canaryCounts(counts)
+	}
+	c.accounts[t.ID].Look(self, cfg, canaries, counters)
+	return *c.accounts[t.ID]
 }
 
-// Stop stops counting.
-func (c *TrialCounter) Stop() {
+func canaryCounts(c tally.Counts) canary.Counts {
+	counts := canary.Counts{Requests: c.Requests, Errors: c.Errors}
+	for _, b := range c.Latency {
+		counts.Latency = append(counts.Latency, canary.Bucket{From: b.From, To: b.To, Count: b.Count})
+	}
+	return counts
+}
+
+// Follow forgets the trials that have ended, and stops counting after the last one.
+func (c *TrialCounter) Follow(running []*fsm.Trial) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.id != "" {
-		c.id = ""
+	counted := len(c.accounts) > 0
+	maps.DeleteFunc(c.accounts, func(id string, _ *canary.Account) bool { return trialByID(running, id) == nil })
+	if counted && len(c.accounts) == 0 {
 		c.Proxy.EndTallies()
 	}
+}
+
+func trialByID(trials []*fsm.Trial, id string) *fsm.Trial {
+	if i := slices.IndexFunc(trials, func(t *fsm.Trial) bool { return t.ID == id }); i >= 0 {
+		return trials[i]
+	}
+	return nil
 }
 
 // vipPatience is how long a VIP may be unserved before it counts against a canary.
@@ -55,40 +88,57 @@ var blameless = []announce.ReasonCode{announce.ReasonNotSelected, announce.Reaso
 const mostTroubles = 50
 
 // Trial returns what this node says of itself in a trial. The canary counts from when it runs the
-// configuration, and the others from the first call.
+// configuration, and the others from the first call. canary.Account tells whose objects are in the report.
 func (r *Reporter) Trial(id string) *pharosv1.NodeTrialResponse {
-	v := r.Reconciler.View()
-	out := &pharosv1.NodeTrialResponse{Runs: v.Trial == id}
-	trial := r.Store.State().Trial
-	if trial == nil || trial.ID != id {
+	v, state := r.Reconciler.View(), r.Store.State()
+	out := &pharosv1.NodeTrialResponse{Runs: slices.Contains(v.Trials, id)}
+	trial, canaries := trialByID(state.Trials(), id), state.Canaries()
+	if trial == nil {
 		return out
 	}
-	if out.Runs || trial.Canary != r.Self.Name {
-		r.Counter.start(id)
-		counts := r.Proxy.Tallies()
-		out.Counts = slices.Concat(describeCounts(canary.Listener, counts.Listeners), describeCounts(canary.Route, counts.Routes), describeCounts(canary.Pool, counts.Pools))
+	failure := v.OwnerFailures[trial.Owner]
+	if trial.Owner == config.Platform {
+		failure = v.Failure
 	}
-	out.Pools, out.Troubles = describeServers(v.Config, r.Reconciler.Traffic().Pools)
-	if v.Failure != nil {
-		out.Troubles = append(out.Troubles, &pharosv1.TrialTrouble{What: "configuration", Reason: v.Failure.Error()})
+	if failure != nil {
+		out.Troubles = append(out.Troubles, &pharosv1.TrialTrouble{What: "configuration", Reason: failure.Error()})
 	}
-	for _, vip := range v.Config.VIPs {
-		g := v.Gates[vip.Name]
-		reasons := slices.DeleteFunc(slices.Concat(g.Reasons, g.Overruled), func(why announce.Reason) bool {
-			return slices.Contains(announce.Pending, why.Code) || slices.Contains(blameless, why.Code)
-		})
-		if len(reasons) > 0 {
-			out.Troubles = append(out.Troubles, &pharosv1.TrialTrouble{What: "VIP " + vip.Name, Reason: reasons[0].Message, Patience: durationpb.New(vipPatience)})
-		}
+	if !out.Runs && trial.Canary == r.Self.Name {
+		return out
+	}
+	account, index := r.Counter.look(trial, r.Self.Name, v.Config, canaries), v.Config.Index()
+	out.Counts = describeCounts(account.Counts)
+	all := r.Reconciler.Traffic().Pools
+	pools := slices.DeleteFunc(slices.Clone(all), func(p backend.PoolStatus) bool { return !account.Concerns(index.OwnerOf(canary.Pool, p.Name)) })
+	var failed []*pharosv1.TrialTrouble
+	out.Pools, failed = describeServers(v.Config, pools)
+	out.Troubles = append(out.Troubles, failed...)
+	if trial.Owner == config.Platform { // The VIPs are the platform's.
+		out.Troubles = append(out.Troubles, vipTroubles(v, len(pools) == len(all))...)
 	}
 	out.Troubles = out.Troubles[:min(len(out.Troubles), mostTroubles)]
 	return out
 }
 
-func describeCounts(kind string, all map[string]tally.Counts) []*pharosv1.TrialCounts {
+// vipTroubles lists the VIPs that are not served. A lack of servers counts only if all pools concern the trial.
+func vipTroubles(v *reconcile.View, allPools bool) (troubles []*pharosv1.TrialTrouble) {
+	for _, vip := range v.Config.VIPs {
+		g := v.Gates[vip.Name]
+		reasons := slices.DeleteFunc(slices.Concat(g.Reasons, g.Overruled), func(why announce.Reason) bool {
+			return slices.Contains(announce.Pending, why.Code) || slices.Contains(blameless, why.Code) ||
+				!allPools && (why.Code == announce.ReasonTooFewHealthy || why.Code == announce.ReasonNoServer)
+		})
+		if len(reasons) > 0 {
+			troubles = append(troubles, &pharosv1.TrialTrouble{What: "VIP " + vip.Name, Reason: reasons[0].Message, Patience: durationpb.New(vipPatience)})
+		}
+	}
+	return troubles
+}
+
+func describeCounts(all map[canary.Subject]canary.Counts) []*pharosv1.TrialCounts {
 	var out []*pharosv1.TrialCounts
-	for name, c := range all {
-		counts := &pharosv1.TrialCounts{Kind: kind, Name: name, Requests: c.Requests, Errors: c.Errors}
+	for s, c := range all {
+		counts := &pharosv1.TrialCounts{Kind: s.Kind, Name: s.Name, Requests: c.Requests, Errors: c.Errors}
 		for _, b := range c.Latency {
 			counts.Latency = append(counts.Latency, &pharosv1.TrialBucket{From: durationpb.New(b.From), To: durationpb.New(b.To), Count: b.Count})
 		}

@@ -18,6 +18,7 @@ type accounting struct {
 	x     *exchange
 	asked asked
 	notes accesslog.Notes
+	rest  *tally.Tally // from the listener's OwnersRest, if the request matches no route; may be nil
 }
 
 // count counts a request that was answered.
@@ -43,6 +44,7 @@ func (ac *accounting) conclude(why *step.Reason) {
 	if x.l.Tally.On() && !x.isCopy {
 		ac.countForTrial(why)
 	}
+	ac.rest = nil
 	if ac.logs() {
 		ac.record(why)
 	}
@@ -71,7 +73,7 @@ func (ac *accounting) countForTrial(why *step.Reason) {
 		first = x.w.loop.Now()
 	}
 	failed := x.answer.status >= 500 || why == reason.NoRoute || why != nil && !reason.Blameless(why) && x.headSent()
-	latency, ofRoute := max(first-x.began, 1), &x.l.RestTally
+	latency, ofRoute := max(first-x.began, 1), cmp.Or(ac.rest, &x.l.RestTally)
 	if x.rule != nil && x.rule.Tally != nil {
 		ofRoute = x.rule.Tally
 	}

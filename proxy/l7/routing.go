@@ -24,6 +24,9 @@ func (x *exchange) route() {
 		return
 	}
 	x.rule, x.routed = rule, true
+	if rule == nil && x.l.Tally.On() {
+		x.accounting.rest = x.l.OwnersRest.For(v.host)
+	}
 	x.accounting.remember()
 	if d.Path != nil {
 		v.replacePath(d.Path)

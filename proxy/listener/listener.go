@@ -56,6 +56,8 @@ type Listener struct {
 	Ended meter.Words
 	// Tally counts during a trial what clients got. RestTally counts those HTTP requests again that match no route.
 	Tally, RestTally tally.Tally
+	// OwnersRest takes the place of RestTally for the hosts that owners have on a shared listener.
+	OwnersRest tally.Split
 	// Clients knows who causes the load of all listeners; nil for probes.
 	Clients *tally.Clients
 	// Denied has the clients that no listener serves for now; nil for probes.

@@ -50,13 +50,13 @@ func (s *Service) SealCredentials(ctx context.Context) {
 // cleanState identifies a state that has no credential in clear text. Only a new version or trial can add one.
 type cleanState struct {
 	version uint64
-	trial   string
+	trials  string // their IDs
 }
 
 func cleanStateOf(state fsm.State) cleanState {
 	c := cleanState{version: state.Snapshot.Version}
-	if state.Trial != nil {
-		c.trial = state.Trial.ID
+	for _, t := range state.Trials() {
+		c.trials += t.ID + " "
 	}
 	return c
 }

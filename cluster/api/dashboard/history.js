@@ -21,6 +21,7 @@ export const history = {
     const entries = [...answer.records.map((r) => [r.time, record(app, answer, r)]), ...answer.drains.map((r) => [r.time, drain(r)])];
     return [
       answer.trial ? trial(app, answer.trial) : undecided(app.data.trial?.trial),
+      ...(answer.owner_trials ?? []).map((t) => trial(app, t)),
       h("ol", { key: "entries", class: "history" }, entries.sort(([a], [b]) => Date.parse(b) - Date.parse(a)).map(([, entry]) => entry)),
       answer.next_page_token && h("p", null, h("button", { onclick: () => app.set("rows", String(rowsOf(app.settings) + page)) }, "Show older changes")),
     ];
@@ -46,23 +47,24 @@ const isOperation = (r) => r.changes.length > 0 && r.changes.every((c) => c.kind
 const undecided = (t) => t?.undecided && h("div", { key: "undecided", class: "news" },
   h("p", null, mark("part", `The change by ${t.by} was rolled back.`), ` Its canary is ${t.reason}.`));
 
-// trial offers to end the trial that runs.
+// trial offers to end a trial that runs. An owner's has no version yet, since other owners may take the next ones.
 function trial(app, t) {
+  const name = t.owner ? `the change for owner ${t.owner}` : `version ${t.version}`, subject = name[0].toUpperCase() + name.slice(1);
   const end = (keep, button, title, text) => h("button", {
     onclick: () => question({
       title, button, danger: !keep, text: h("p", null, text),
       async act() {
-        const kept = (await write("/v1/trial:end", { id: t.id, keep })).trial.state === "kept";
+        const kept = (await write("/v1/trial:end", { id: t.id, keep, ...t.owner && { owner: t.owner } })).trial.state === "kept";
         app.refresh();
-        return { state: kept === keep ? "ok" : "bad", text: `Version ${t.version} was ${kept ? "kept" : "rolled back"}.` };
+        return { state: kept === keep ? "ok" : "bad", text: `${subject} was ${kept ? "kept" : "rolled back"}.` };
       },
     }),
   }, button);
-  return h("div", { key: "trial", class: "news" },
-    h("p", null, mark("away", `Version ${t.version} is on trial ${t.canary ? `on ${t.canary}` : "on all nodes"} until ${clock(t.ends)}.`), t.comment && ` ${t.comment}`),
+  return h("div", { key: `trial ${t.id}`, class: "news" },
+    h("p", null, mark("away", `${subject} is on trial ${t.canary ? `on ${t.canary}` : "on all nodes"} until ${clock(t.ends)}.`), t.comment && ` ${t.comment}`),
     app.may("admin") && h("p", { class: "buttons" },
-      end(true, "Keep it", `Keep version ${t.version}?`, "All nodes run it from now on."),
-      end(false, "Roll it back", `Roll version ${t.version} back?`, "All nodes go back to the previous configuration.")));
+      end(true, "Keep it", `Keep ${name}?`, "All nodes run it from now on."),
+      end(false, "Roll it back", `Roll ${name} back?`, "All nodes go back to the previous configuration.")));
 }
 
 // changes lists differences: what was, and what is.

@@ -56,8 +56,9 @@ function news(m, errors, faults, fresh) {
     if (n.state === "away") tell("away", `${n.name} is ${n.word}.`, link("node", n.name));
     for (const text of n.trouble) tell("part", `${n.name}: ${text}`, link("node", n.name));
   }
-  const trial = m.status.trial;
-  if (trial) tell("away", `Version ${trial.version} of the configuration is on trial ${trial.canary ? `on ${trial.canary}` : "on all nodes"} until ${clock(trial.ends)}.`, "#/history");
+  for (const t of [m.status.trial, ...m.status.owner_trials ?? []].filter(Boolean)) {
+    tell("away", `${t.owner ? `A change for owner ${t.owner}` : `Version ${t.version} of the configuration`} is on trial on ${t.canary || "all nodes"} until ${clock(t.ends)}.`, "#/history");
+  }
   if (found.length === 0) {
     return h("p", { key: "news", class: "news" }, fresh.complete ? mark("ok", "All is well.") : mark("part", "The state is not fully known."), " ",
       h("span", { class: "dim" }, `${many(m.nodes.length, "node")}, ${many(m.vips.length, "VIP")}, ${many(m.pools.length, "pool")}, version ${m.status.version}`));

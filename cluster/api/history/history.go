@@ -35,11 +35,9 @@ func Limit(state fsm.State, c fsm.Command, now time.Time) fsm.Command {
 		undo := diff.NewFinePatch(next, state.Snapshot.Config)
 		note.Size, note.Fine = undo.Size(), undo.Fine()
 	}
-	if c.EndTrial != nil && c.EndTrial.Keep && state.Trial != nil {
-		if tried, err := state.Tried(); err == nil {
-			limits = tried.Snapshot.Config.EffectiveHistory()
-			measure(tried.Snapshot.Config)
-		}
+	if next, ok := state.Kept(c); ok {
+		limits = next.EffectiveHistory()
+		measure(next)
 	}
 	if c.ApplyConfig != nil {
 		limits = c.ApplyConfig.Config.EffectiveHistory()
@@ -137,12 +135,10 @@ func ParsePage(request *pharosv1.HistoryRequest) error {
 
 // Page returns a page of the history without its drains.
 func Page(state fsm.State, request *pharosv1.HistoryRequest) *pharosv1.HistoryResponse {
-	response := &pharosv1.HistoryResponse{OldestVersion: state.Oldest(), Version: state.Snapshot.Version, Trial: view.RunningTrial(state)}
+	response := &pharosv1.HistoryResponse{OldestVersion: state.Oldest(), Version: state.Snapshot.Version}
 	owner, index := request.GetOwner(), state.Snapshot.Config.Index()
 	foreign := func(c diff.Change) bool { return index.OwnerOf(c.Kind, c.Name) != owner }
-	if owner != config.Platform {
-		response.Trial = nil
-	}
+	response.Trial, response.OwnerTrials = view.RunningTrials(state, owner)
 	limit := int(request.GetLimit())
 	for r, changed := range records(state) {
 		switch {

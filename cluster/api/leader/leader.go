@@ -3,6 +3,7 @@
 package leader
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -15,17 +16,20 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/compat"
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
 // Service is both sides of a proposal: that of any node, and that of the leader.
 type Service struct {
 	host.Host
-	Peers      *peers.Group
-	Builds     *compat.Builds
-	Validate   func(config.Config) error      // checks a configuration before it is written to the log
-	Clock      func() (now, passed time.Time) // see api.Config.ClusterTime; may be nil
-	LeaderWait time.Duration                  // see api.Config.LeaderWait
-	ReadWait   time.Duration                  // see api.Config.ReadWait
+	Peers    *peers.Group
+	Builds   *compat.Builds
+	Validate func(config.Config) error // checks a configuration before it is written to the log
+	// CheckTrials checks an owner's new part against the trials of the others: see prepare.Preparer.CheckTrials.
+	CheckTrials func(context.Context, fsm.State, *pharosv1.ApplyRequest, config.Config) error
+	Clock       func() (now, passed time.Time) // see api.Config.ClusterTime; may be nil
+	LeaderWait  time.Duration                  // see api.Config.LeaderWait
+	ReadWait    time.Duration                  // see api.Config.ReadWait
 }
 
 // CheckLeading returns an error with a NotLeader detail unless this node leads.

@@ -13,6 +13,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/calls"
 	"github.com/pharos-lb/pharos/cluster/api/history"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
@@ -46,8 +47,47 @@ func (s *Service) Submit(ctx context.Context, request *pharosv1.SubmitRequest) (
 // ProposeHere checks a command on the leader and passes it to Cluster.Submit. It checks that a
 // configuration is valid, and that its keys are sealed so that every member can open them. The
 // leader checks this once, instead of the state machine on each node. It returns errors of
-// Cluster, or statuses.
+// Cluster, or statuses. If another owner's trial begins between the check and the commit, it checks again.
 func (s *Service) ProposeHere(ctx context.Context, command fsm.Command) (fsm.Result, error) {
+	for {
+		var err error
+		if command.CheckedTrials, err = s.check(ctx, s.Cluster.State(), command); err != nil {
+			return fsm.Result{}, err
+		}
+		result, err := s.proposeChecked(ctx, command)
+		if err != nil || !errors.Is(result.Err(), fsm.ErrConflict) || s.Cluster.State().UncheckedTrial(command) == nil {
+			return result, err
+		}
+	}
+}
+
+// check validates the configuration of a change or a trial. It returns the IDs of the other owners' trials, with which
+// it is valid too.
+func (s *Service) check(ctx context.Context, state fsm.State, command fsm.Command) (trials []string, err error) {
+	owner, begin := command.Owner(), command.BeginTrial
+	if begin == nil && command.ApplyConfig == nil {
+		return nil, nil
+	}
+	for _, t := range state.Trials() {
+		if t.Owner != owner {
+			trials = append(trials, t.ID)
+		}
+	}
+	var cfg config.Config
+	if begin == nil {
+		cfg = command.ApplyConfig.Config
+	} else if begin.Of != state.Snapshot.Version {
+		return trials, nil // It will be refused.
+	} else if cfg, err = (&fsm.Trial{Owner: owner, Patch: begin.Patch}).On(state.Snapshot.Config); err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	if err := s.Validate(cfg); err != nil || len(trials) == 0 {
+		return nil, err
+	}
+	return trials, s.CheckTrials(ctx, state, &pharosv1.ApplyRequest{Owner: owner}, cfg.Part(owner))
+}
+
+func (s *Service) proposeChecked(ctx context.Context, command fsm.Command) (fsm.Result, error) {
 	passed := time.Now()
 	if s.Clock != nil {
 		_, passed = s.Clock()
@@ -55,19 +95,11 @@ func (s *Service) ProposeHere(ctx context.Context, command fsm.Command) (fsm.Res
 	command = history.Limit(s.Cluster.State(), command, passed)
 	command = s.Cluster.State().WithOrder(command)
 	if c := command.ApplyConfig; c != nil {
-		if err := s.Validate(c.Config); err != nil {
-			return fsm.Result{}, err
-		}
 		seeded := *c
 		seeded.Seed = NewSeed()
 		command.ApplyConfig = &seeded
 		if result, done, err := s.proposeChange(ctx, command); done {
 			return result, err
-		}
-	}
-	if c := command.BeginTrial; c != nil {
-		if err := s.checkTrial(s.Cluster.State(), *c); err != nil {
-			return fsm.Result{}, err
 		}
 	}
 	result, err := s.Cluster.Submit(ctx, command)
@@ -107,16 +139,4 @@ func unencoded(err error) error {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}
 	return status.Errorf(codes.Internal, "encode the command: %v", err)
-}
-
-// checkTrial checks the configuration of a trial on the leader, as ProposeHere does for others.
-func (s *Service) checkTrial(state fsm.State, c fsm.BeginTrial) error {
-	if c.Of != state.Snapshot.Version {
-		return nil // it will be refused
-	}
-	config, err := c.Patch.Apply(state.Snapshot.Config)
-	if err != nil {
-		return status.Error(codes.InvalidArgument, err.Error())
-	}
-	return s.Validate(config)
 }

@@ -631,6 +631,7 @@ type EndTrialRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // empty: whichever runs
 	Keep          bool                   `protobuf:"varint,2,opt,name=keep,proto3" json:"keep,omitempty"`
+	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"` // whose trial it is, also if there is an id; empty: the platform's
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -679,6 +680,13 @@ func (x *EndTrialRequest) GetKeep() bool {
 	return false
 }
 
+func (x *EndTrialRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 type EndTrialResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Trial         *Trial                 `protobuf:"bytes,1,opt,name=trial,proto3" json:"trial,omitempty"`
@@ -725,6 +733,7 @@ func (x *EndTrialResponse) GetTrial() *Trial {
 
 type GetTrialRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Owner         string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"` // whose trial is wanted; empty: the platform's
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -759,11 +768,19 @@ func (*GetTrialRequest) Descriptor() ([]byte, []int) {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{10}
 }
 
+func (x *GetTrialRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 type GetTrialResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Trial         *Trial                 `protobuf:"bytes,1,opt,name=trial,proto3" json:"trial,omitempty"`     // absent: none runs, and the configuration has changed since the last one
+	Trial         *Trial                 `protobuf:"bytes,1,opt,name=trial,proto3" json:"trial,omitempty"`     // absent: none runs, and this owner has made a change since the last one
 	Changes       []*Change              `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"` // while it runs
 	Unasked       []*Unasked             `protobuf:"bytes,3,rep,name=unasked,proto3" json:"unasked,omitempty"`
+	OwnerTrials   []*Trial               `protobuf:"bytes,4,rep,name=owner_trials,json=ownerTrials,proto3" json:"owner_trials,omitempty"` // if the request has no owner: those that owners run, without their figures
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -819,11 +836,18 @@ func (x *GetTrialResponse) GetUnasked() []*Unasked {
 	return nil
 }
 
+func (x *GetTrialResponse) GetOwnerTrials() []*Trial {
+	if x != nil {
+		return x.OwnerTrials
+	}
+	return nil
+}
+
 type Trial struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`      // running, kept or taken_back
-	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"` // the version of the configuration on trial
+	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"` // the version that it has made, or would make if it were kept now
 	By            string                 `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
 	Comment       string                 `protobuf:"bytes,5,opt,name=comment,proto3" json:"comment,omitempty"`
 	Canary        string                 `protobuf:"bytes,6,opt,name=canary,proto3" json:"canary,omitempty"` // the node; empty: all nodes run it, and it waits to be confirmed
@@ -833,6 +857,7 @@ type Trial struct {
 	EndedBy       string                 `protobuf:"bytes,10,opt,name=ended_by,json=endedBy,proto3" json:"ended_by,omitempty"` // who confirmed or aborted it; empty: the cluster
 	Reason        string                 `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"`                  // why it was kept or taken back
 	Figures       []*TrialFigure         `protobuf:"bytes,12,rep,name=figures,proto3" json:"figures,omitempty"`                // of the traffic that the change touches
+	Owner         string                 `protobuf:"bytes,13,opt,name=owner,proto3" json:"owner,omitempty"`                    // empty: the platform
 	Undecided     bool                   `protobuf:"varint,20,opt,name=undecided,proto3" json:"undecided,omitempty"`           // it was taken back because the canary had too few requests to judge it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -950,6 +975,13 @@ func (x *Trial) GetFigures() []*TrialFigure {
 		return x.Figures
 	}
 	return nil
+}
+
+func (x *Trial) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 func (x *Trial) GetUndecided() bool {
@@ -2067,6 +2099,7 @@ type HistoryResponse struct {
 	NextPageToken string                 `protobuf:"bytes,5,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"` // empty: there are no more
 	// drains has the audit records of the nodes' drains and undrains in the time that this page covers, the newest first.
 	Drains        []*AuditRecord `protobuf:"bytes,6,rep,name=drains,proto3" json:"drains,omitempty"`
+	OwnerTrials   []*Trial       `protobuf:"bytes,10,rep,name=owner_trials,json=ownerTrials,proto3" json:"owner_trials,omitempty"` // as in GetTrialResponse
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2139,6 +2172,13 @@ func (x *HistoryResponse) GetNextPageToken() string {
 func (x *HistoryResponse) GetDrains() []*AuditRecord {
 	if x != nil {
 		return x.Drains
+	}
+	return nil
+}
+
+func (x *HistoryResponse) GetOwnerTrials() []*Trial {
+	if x != nil {
+		return x.OwnerTrials
 	}
 	return nil
 }
@@ -3452,11 +3492,12 @@ type StatusResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          *NodeStatusResponse    `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // the asked node
 	Members       []*Member              `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"`
-	Leader        string                 `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`     // name, empty if there is none
-	Version       uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`  // latest known to the asked node
-	Trial         *Trial                 `protobuf:"bytes,5,opt,name=trial,proto3" json:"trial,omitempty"`       // that runs, without its figures
-	Registry      *RegistryStatus        `protobuf:"bytes,6,opt,name=registry,proto3" json:"registry,omitempty"` // absent: there is none
-	Owner         string                 `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`       // that of the request
+	Leader        string                 `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`                               // name, empty if there is none
+	Version       uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`                            // latest known to the asked node
+	Trial         *Trial                 `protobuf:"bytes,5,opt,name=trial,proto3" json:"trial,omitempty"`                                 // that runs, without its figures
+	Registry      *RegistryStatus        `protobuf:"bytes,6,opt,name=registry,proto3" json:"registry,omitempty"`                           // absent: there is none
+	OwnerTrials   []*Trial               `protobuf:"bytes,10,rep,name=owner_trials,json=ownerTrials,proto3" json:"owner_trials,omitempty"` // as in GetTrialResponse
+	Owner         string                 `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`                                 // that of the request
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3529,6 +3570,13 @@ func (x *StatusResponse) GetTrial() *Trial {
 func (x *StatusResponse) GetRegistry() *RegistryStatus {
 	if x != nil {
 		return x.Registry
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetOwnerTrials() []*Trial {
+	if x != nil {
+		return x.OwnerTrials
 	}
 	return nil
 }
@@ -14176,17 +14224,20 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x05trial\x18\x01 \x01(\v2\x10.pharos.v1.TrialR\x05trial\x12+\n" +
 	"\achanges\x18\x02 \x03(\v2\x11.pharos.v1.ChangeR\achanges\x12,\n" +
 	"\x05nodes\x18\x03 \x03(\v2\x16.pharos.v1.NodeAppliedR\x05nodes\x12\x1a\n" +
-	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"5\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"K\n" +
 	"\x0fEndTrialRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04keep\x18\x02 \x01(\bR\x04keep\":\n" +
+	"\x04keep\x18\x02 \x01(\bR\x04keep\x12\x14\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05owner\":\n" +
 	"\x10EndTrialResponse\x12&\n" +
-	"\x05trial\x18\x01 \x01(\v2\x10.pharos.v1.TrialR\x05trial\"\x11\n" +
-	"\x0fGetTrialRequest\"\x95\x01\n" +
+	"\x05trial\x18\x01 \x01(\v2\x10.pharos.v1.TrialR\x05trial\"'\n" +
+	"\x0fGetTrialRequest\x12\x14\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\"\xca\x01\n" +
 	"\x10GetTrialResponse\x12&\n" +
 	"\x05trial\x18\x01 \x01(\v2\x10.pharos.v1.TrialR\x05trial\x12+\n" +
 	"\achanges\x18\x02 \x03(\v2\x11.pharos.v1.ChangeR\achanges\x12,\n" +
-	"\aunasked\x18\x03 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\"\x9b\x03\n" +
+	"\aunasked\x18\x03 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\x123\n" +
+	"\fowner_trials\x18\x04 \x03(\v2\x10.pharos.v1.TrialR\vownerTrials\"\xb1\x03\n" +
 	"\x05Trial\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x18\n" +
@@ -14200,7 +14251,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\bended_by\x18\n" +
 	" \x01(\tR\aendedBy\x12\x16\n" +
 	"\x06reason\x18\v \x01(\tR\x06reason\x120\n" +
-	"\afigures\x18\f \x03(\v2\x16.pharos.v1.TrialFigureR\afigures\x12\x1c\n" +
+	"\afigures\x18\f \x03(\v2\x16.pharos.v1.TrialFigureR\afigures\x12\x14\n" +
+	"\x05owner\x18\r \x01(\tR\x05owner\x12\x1c\n" +
 	"\tundecided\x18\x14 \x01(\bR\tundecided\"\x97\x01\n" +
 	"\vTrialFigure\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
@@ -14291,14 +14343,16 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"page_token\x18\x05 \x01(\tR\tpageToken\x12\x14\n" +
 	"\x05owner\x18\x06 \x01(\tR\x05ownerB\n" +
 	"\n" +
-	"\b_version\"\x86\x02\n" +
+	"\b_version\"\xbb\x02\n" +
 	"\x0fHistoryResponse\x122\n" +
 	"\arecords\x18\x01 \x03(\v2\x18.pharos.v1.HistoryRecordR\arecords\x12%\n" +
 	"\x0eoldest_version\x18\x02 \x01(\x04R\roldestVersion\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12&\n" +
 	"\x05trial\x18\x04 \x01(\v2\x10.pharos.v1.TrialR\x05trial\x12&\n" +
 	"\x0fnext_page_token\x18\x05 \x01(\tR\rnextPageToken\x12.\n" +
-	"\x06drains\x18\x06 \x03(\v2\x16.pharos.v1.AuditRecordR\x06drains\"\xf6\x01\n" +
+	"\x06drains\x18\x06 \x03(\v2\x16.pharos.v1.AuditRecordR\x06drains\x123\n" +
+	"\fowner_trials\x18\n" +
+	" \x03(\v2\x10.pharos.v1.TrialR\vownerTrials\"\xf6\x01\n" +
 	"\rHistoryRecord\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12.\n" +
@@ -14434,14 +14488,16 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\bdocument\x18\x03 \x01(\fR\bdocument\x12\x14\n" +
 	"\x05owner\x18\x04 \x01(\tR\x05owner\"%\n" +
 	"\rStatusRequest\x12\x14\n" +
-	"\x05owner\x18\x01 \x01(\tR\x05owner\"\x97\x02\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\"\xcc\x02\n" +
 	"\x0eStatusResponse\x121\n" +
 	"\x04node\x18\x01 \x01(\v2\x1d.pharos.v1.NodeStatusResponseR\x04node\x12+\n" +
 	"\amembers\x18\x02 \x03(\v2\x11.pharos.v1.MemberR\amembers\x12\x16\n" +
 	"\x06leader\x18\x03 \x01(\tR\x06leader\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\x04R\aversion\x12&\n" +
 	"\x05trial\x18\x05 \x01(\v2\x10.pharos.v1.TrialR\x05trial\x125\n" +
-	"\bregistry\x18\x06 \x01(\v2\x19.pharos.v1.RegistryStatusR\bregistry\x12\x14\n" +
+	"\bregistry\x18\x06 \x01(\v2\x19.pharos.v1.RegistryStatusR\bregistry\x123\n" +
+	"\fowner_trials\x18\n" +
+	" \x03(\v2\x10.pharos.v1.TrialR\vownerTrials\x12\x14\n" +
 	"\x05owner\x18\a \x01(\tR\x05owner\"\x14\n" +
 	"\x12GetRegistryRequest\"\xda\x01\n" +
 	"\x0eRegistryStatus\x12\x12\n" +
@@ -15601,365 +15657,368 @@ var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	12,  // 8: pharos.v1.GetTrialResponse.trial:type_name -> pharos.v1.Trial
 	21,  // 9: pharos.v1.GetTrialResponse.changes:type_name -> pharos.v1.Change
 	117, // 10: pharos.v1.GetTrialResponse.unasked:type_name -> pharos.v1.Unasked
-	201, // 11: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
-	201, // 12: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
-	200, // 13: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
-	13,  // 14: pharos.v1.Trial.figures:type_name -> pharos.v1.TrialFigure
-	14,  // 15: pharos.v1.TrialFigure.canary:type_name -> pharos.v1.TrialMeasure
-	14,  // 16: pharos.v1.TrialFigure.others:type_name -> pharos.v1.TrialMeasure
-	200, // 17: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
-	200, // 18: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
-	17,  // 19: pharos.v1.NodeTrialResponse.counts:type_name -> pharos.v1.TrialCounts
-	19,  // 20: pharos.v1.NodeTrialResponse.pools:type_name -> pharos.v1.PoolServers
-	20,  // 21: pharos.v1.NodeTrialResponse.troubles:type_name -> pharos.v1.TrialTrouble
-	18,  // 22: pharos.v1.TrialCounts.latency:type_name -> pharos.v1.TrialBucket
-	200, // 23: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
-	200, // 24: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
-	200, // 25: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
-	21,  // 26: pharos.v1.ApplyResponse.changes:type_name -> pharos.v1.Change
-	23,  // 27: pharos.v1.ApplyResponse.nodes:type_name -> pharos.v1.NodeApplied
-	200, // 28: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
-	200, // 29: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
-	30,  // 30: pharos.v1.HistoryResponse.records:type_name -> pharos.v1.HistoryRecord
-	12,  // 31: pharos.v1.HistoryResponse.trial:type_name -> pharos.v1.Trial
-	33,  // 32: pharos.v1.HistoryResponse.drains:type_name -> pharos.v1.AuditRecord
-	201, // 33: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
-	21,  // 34: pharos.v1.HistoryRecord.changes:type_name -> pharos.v1.Change
-	201, // 35: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
-	200, // 36: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
-	33,  // 37: pharos.v1.AuditLogResponse.records:type_name -> pharos.v1.AuditRecord
-	117, // 38: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
-	201, // 39: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
-	201, // 40: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
-	201, // 41: pharos.v1.AuditRecord.until:type_name -> google.protobuf.Timestamp
-	196, // 42: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
-	200, // 43: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
-	197, // 44: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
-	198, // 45: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
-	201, // 46: pharos.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	201, // 47: pharos.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
-	200, // 48: pharos.v1.LogsRequest.wait:type_name -> google.protobuf.Duration
-	39,  // 49: pharos.v1.LogsResponse.entries:type_name -> pharos.v1.LogEntry
-	38,  // 50: pharos.v1.LogsResponse.gaps:type_name -> pharos.v1.LogGap
-	117, // 51: pharos.v1.LogsResponse.unasked:type_name -> pharos.v1.Unasked
-	201, // 52: pharos.v1.LogGap.until:type_name -> google.protobuf.Timestamp
-	201, // 53: pharos.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
-	200, // 54: pharos.v1.LogEntry.total:type_name -> google.protobuf.Duration
-	39,  // 55: pharos.v1.NodeLogsResponse.entries:type_name -> pharos.v1.LogEntry
-	38,  // 56: pharos.v1.NodeLogsResponse.gaps:type_name -> pharos.v1.LogGap
-	53,  // 57: pharos.v1.StatusResponse.node:type_name -> pharos.v1.NodeStatusResponse
-	81,  // 58: pharos.v1.StatusResponse.members:type_name -> pharos.v1.Member
-	12,  // 59: pharos.v1.StatusResponse.trial:type_name -> pharos.v1.Trial
-	45,  // 60: pharos.v1.StatusResponse.registry:type_name -> pharos.v1.RegistryStatus
-	201, // 61: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
-	46,  // 62: pharos.v1.RegistryStatus.pools:type_name -> pharos.v1.RegistryPool
-	201, // 63: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
-	47,  // 64: pharos.v1.RegistryPool.waiting:type_name -> pharos.v1.PoolChange
-	201, // 65: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
-	201, // 66: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
-	201, // 67: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
-	62,  // 68: pharos.v1.NodeStatusResponse.vips:type_name -> pharos.v1.VIPStatus
-	65,  // 69: pharos.v1.NodeStatusResponse.sessions:type_name -> pharos.v1.SessionStatus
-	74,  // 70: pharos.v1.NodeStatusResponse.listeners:type_name -> pharos.v1.ListenerStatus
-	75,  // 71: pharos.v1.NodeStatusResponse.pools:type_name -> pharos.v1.PoolStatus
-	59,  // 72: pharos.v1.NodeStatusResponse.steering:type_name -> pharos.v1.SteeringStatus
-	201, // 73: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
-	201, // 74: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
-	54,  // 75: pharos.v1.NodeStatusResponse.certificates:type_name -> pharos.v1.CertificateStatus
-	201, // 76: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
-	201, // 77: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
-	54,  // 78: pharos.v1.ListCertificatesResponse.certificates:type_name -> pharos.v1.CertificateStatus
-	60,  // 79: pharos.v1.SteeringStatus.nodes:type_name -> pharos.v1.SteeringNode
-	201, // 80: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
-	61,  // 81: pharos.v1.VIPStatus.reasons:type_name -> pharos.v1.Reason
-	201, // 82: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
-	63,  // 83: pharos.v1.VIPStatus.arp:type_name -> pharos.v1.ARPStatus
-	201, // 84: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
-	64,  // 85: pharos.v1.ARPStatus.addresses:type_name -> pharos.v1.ARPAddress
-	201, // 86: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
-	66,  // 87: pharos.v1.SessionStatus.bfd:type_name -> pharos.v1.BFDStatus
-	201, // 88: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
-	200, // 89: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
-	200, // 90: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
-	61,  // 91: pharos.v1.Announcement.reasons:type_name -> pharos.v1.Reason
-	70,  // 92: pharos.v1.RoutingResponse.nodes:type_name -> pharos.v1.NodeRoutingResponse
-	65,  // 93: pharos.v1.NodeRoutingResponse.sessions:type_name -> pharos.v1.SessionStatus
-	67,  // 94: pharos.v1.NodeRoutingResponse.announcements:type_name -> pharos.v1.Announcement
-	71,  // 95: pharos.v1.NodeRoutingResponse.brief:type_name -> pharos.v1.BriefRouting
-	72,  // 96: pharos.v1.BriefRouting.reasons:type_name -> pharos.v1.Reasons
-	73,  // 97: pharos.v1.BriefRouting.addresses:type_name -> pharos.v1.AddressRoutes
-	61,  // 98: pharos.v1.Reasons.reasons:type_name -> pharos.v1.Reason
-	76,  // 99: pharos.v1.PoolStatus.servers:type_name -> pharos.v1.ServerStatus
-	201, // 100: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
-	201, // 101: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
-	201, // 102: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
-	77,  // 103: pharos.v1.ServerStatus.addresses:type_name -> pharos.v1.ServerAddress
-	200, // 104: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
-	80,  // 105: pharos.v1.ExplainResponse.nodes:type_name -> pharos.v1.NodeExplanation
-	62,  // 106: pharos.v1.NodeExplanation.vip:type_name -> pharos.v1.VIPStatus
-	65,  // 107: pharos.v1.NodeExplanation.sessions:type_name -> pharos.v1.SessionStatus
-	59,  // 108: pharos.v1.NodeExplanation.steering:type_name -> pharos.v1.SteeringStatus
-	74,  // 109: pharos.v1.NodeExplanation.listeners:type_name -> pharos.v1.ListenerStatus
-	200, // 110: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
-	81,  // 111: pharos.v1.MembersResponse.members:type_name -> pharos.v1.Member
-	200, // 112: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	201, // 113: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
-	90,  // 114: pharos.v1.ListOperatorsResponse.certificates:type_name -> pharos.v1.OperatorCertificate
-	117, // 115: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
-	201, // 116: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
-	201, // 117: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
-	200, // 118: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
-	97,  // 119: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
-	201, // 120: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
-	200, // 121: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
-	102, // 122: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
-	102, // 123: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
-	201, // 124: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
-	201, // 125: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
-	201, // 126: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
-	201, // 127: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
-	200, // 128: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
-	200, // 129: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
-	200, // 130: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
-	200, // 131: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
-	200, // 132: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
-	4,   // 133: pharos.v1.ExplainRemovalResponse.outage:type_name -> pharos.v1.Outage
-	117, // 134: pharos.v1.ExplainRemovalResponse.unasked:type_name -> pharos.v1.Unasked
-	115, // 135: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
-	117, // 136: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
-	201, // 137: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
-	116, // 138: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
-	76,  // 139: pharos.v1.ServerOnNode.status:type_name -> pharos.v1.ServerStatus
-	200, // 140: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
-	115, // 141: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
-	23,  // 142: pharos.v1.OperateServersResponse.nodes:type_name -> pharos.v1.NodeApplied
-	117, // 143: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
-	120, // 144: pharos.v1.OperateServersResponse.unhealthy:type_name -> pharos.v1.UnhealthyServer
-	201, // 145: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
-	201, // 146: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
-	199, // 147: pharos.v1.KnownCertificates.nodes:type_name -> pharos.v1.KnownCertificates.NodesEntry
-	136, // 148: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
-	200, // 149: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
-	139, // 150: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
-	201, // 151: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	200, // 152: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
-	201, // 153: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	149, // 154: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
-	117, // 155: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
-	136, // 156: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
-	200, // 157: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
-	200, // 158: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
-	149, // 159: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
-	117, // 160: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
-	201, // 161: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
-	136, // 162: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
-	201, // 163: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
-	201, // 164: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
-	201, // 165: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
-	201, // 166: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
-	201, // 167: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
-	201, // 168: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
-	144, // 169: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
-	145, // 170: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
-	146, // 171: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
-	200, // 172: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
-	157, // 173: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
-	157, // 174: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
-	157, // 175: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
-	201, // 176: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
-	201, // 177: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
-	200, // 178: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
-	161, // 179: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	117, // 180: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
-	161, // 181: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	200, // 182: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
-	164, // 183: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
-	117, // 184: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
-	167, // 185: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
-	165, // 186: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
-	166, // 187: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
-	167, // 188: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
-	201, // 189: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
-	167, // 190: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
-	200, // 191: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
-	200, // 192: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
-	169, // 193: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
-	170, // 194: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
-	201, // 195: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
-	200, // 196: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
-	171, // 197: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
-	171, // 198: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
-	174, // 199: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
-	117, // 200: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
-	175, // 201: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
-	178, // 202: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
-	117, // 203: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
-	179, // 204: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
-	201, // 205: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
-	182, // 206: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
-	117, // 207: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
-	185, // 208: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
-	117, // 209: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
-	186, // 210: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
-	187, // 211: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
-	188, // 212: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
-	189, // 213: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
-	192, // 214: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	117, // 215: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
-	193, // 216: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
-	193, // 217: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
-	192, // 218: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	5,   // 219: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
-	24,  // 220: pharos.v1.Control.Set:input_type -> pharos.v1.SetRequest
-	25,  // 221: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
-	6,   // 222: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
-	8,   // 223: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
-	10,  // 224: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
-	28,  // 225: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
-	31,  // 226: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
-	36,  // 227: pharos.v1.Control.Logs:input_type -> pharos.v1.LogsRequest
-	26,  // 228: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
-	42,  // 229: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
-	50,  // 230: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
-	78,  // 231: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
-	183, // 232: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
-	190, // 233: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
-	68,  // 234: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
-	82,  // 235: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
-	84,  // 236: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
-	86,  // 237: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
-	88,  // 238: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
-	91,  // 239: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
-	95,  // 240: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
-	93,  // 241: pharos.v1.Control.Seal:input_type -> pharos.v1.SealRequest
-	98,  // 242: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
-	100, // 243: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
-	103, // 244: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
-	105, // 245: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
-	109, // 246: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
-	107, // 247: pharos.v1.Control.ExplainRemoval:input_type -> pharos.v1.ExplainRemovalRequest
-	113, // 248: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
-	118, // 249: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
-	158, // 250: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
-	162, // 251: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
-	151, // 252: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
-	153, // 253: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
-	155, // 254: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
-	172, // 255: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
-	180, // 256: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
-	55,  // 257: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
-	57,  // 258: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
-	176, // 259: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
-	44,  // 260: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
-	48,  // 261: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
-	137, // 262: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
-	140, // 263: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
-	142, // 264: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
-	144, // 265: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
-	145, // 266: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
-	146, // 267: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
-	147, // 268: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
-	111, // 269: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
-	121, // 270: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
-	123, // 271: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
-	134, // 272: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
-	52,  // 273: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
-	68,  // 274: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
-	150, // 275: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
-	15,  // 276: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
-	88,  // 277: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
-	158, // 278: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
-	162, // 279: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
-	183, // 280: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
-	194, // 281: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
-	172, // 282: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
-	180, // 283: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
-	176, // 284: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
-	34,  // 285: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
-	36,  // 286: pharos.v1.Peer.NodeLogs:input_type -> pharos.v1.LogsRequest
-	125, // 287: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
-	127, // 288: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
-	129, // 289: pharos.v1.Peer.ExchangeCertificates:input_type -> pharos.v1.KnownCertificates
-	130, // 290: pharos.v1.Peer.ShareCertificates:input_type -> pharos.v1.ShareCertificatesRequest
-	132, // 291: pharos.v1.Peer.Vouch:input_type -> pharos.v1.VouchRequest
-	22,  // 292: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
-	22,  // 293: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
-	41,  // 294: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
-	7,   // 295: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
-	9,   // 296: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
-	11,  // 297: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
-	29,  // 298: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
-	32,  // 299: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
-	37,  // 300: pharos.v1.Control.Logs:output_type -> pharos.v1.LogsResponse
-	27,  // 301: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
-	43,  // 302: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
-	51,  // 303: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
-	79,  // 304: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
-	184, // 305: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
-	191, // 306: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
-	69,  // 307: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
-	83,  // 308: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
-	85,  // 309: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
-	87,  // 310: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
-	89,  // 311: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
-	92,  // 312: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
-	96,  // 313: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
-	94,  // 314: pharos.v1.Control.Seal:output_type -> pharos.v1.SealResponse
-	99,  // 315: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
-	101, // 316: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
-	104, // 317: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
-	106, // 318: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
-	110, // 319: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
-	108, // 320: pharos.v1.Control.ExplainRemoval:output_type -> pharos.v1.ExplainRemovalResponse
-	114, // 321: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
-	119, // 322: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
-	159, // 323: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
-	163, // 324: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
-	152, // 325: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
-	154, // 326: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
-	156, // 327: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
-	173, // 328: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
-	181, // 329: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
-	56,  // 330: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
-	58,  // 331: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
-	177, // 332: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
-	45,  // 333: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
-	49,  // 334: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
-	138, // 335: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
-	141, // 336: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
-	143, // 337: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
-	149, // 338: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
-	149, // 339: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
-	149, // 340: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
-	148, // 341: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
-	112, // 342: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
-	122, // 343: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
-	124, // 344: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
-	135, // 345: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
-	53,  // 346: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
-	70,  // 347: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
-	149, // 348: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
-	16,  // 349: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
-	89,  // 350: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
-	160, // 351: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
-	168, // 352: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
-	185, // 353: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
-	195, // 354: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
-	174, // 355: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
-	182, // 356: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
-	178, // 357: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
-	35,  // 358: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
-	40,  // 359: pharos.v1.Peer.NodeLogs:output_type -> pharos.v1.NodeLogsResponse
-	126, // 360: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
-	128, // 361: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
-	129, // 362: pharos.v1.Peer.ExchangeCertificates:output_type -> pharos.v1.KnownCertificates
-	131, // 363: pharos.v1.Peer.ShareCertificates:output_type -> pharos.v1.ShareCertificatesResponse
-	133, // 364: pharos.v1.Peer.Vouch:output_type -> pharos.v1.VouchResponse
-	292, // [292:365] is the sub-list for method output_type
-	219, // [219:292] is the sub-list for method input_type
-	219, // [219:219] is the sub-list for extension type_name
-	219, // [219:219] is the sub-list for extension extendee
-	0,   // [0:219] is the sub-list for field type_name
+	12,  // 11: pharos.v1.GetTrialResponse.owner_trials:type_name -> pharos.v1.Trial
+	201, // 12: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
+	201, // 13: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
+	200, // 14: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
+	13,  // 15: pharos.v1.Trial.figures:type_name -> pharos.v1.TrialFigure
+	14,  // 16: pharos.v1.TrialFigure.canary:type_name -> pharos.v1.TrialMeasure
+	14,  // 17: pharos.v1.TrialFigure.others:type_name -> pharos.v1.TrialMeasure
+	200, // 18: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
+	200, // 19: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
+	17,  // 20: pharos.v1.NodeTrialResponse.counts:type_name -> pharos.v1.TrialCounts
+	19,  // 21: pharos.v1.NodeTrialResponse.pools:type_name -> pharos.v1.PoolServers
+	20,  // 22: pharos.v1.NodeTrialResponse.troubles:type_name -> pharos.v1.TrialTrouble
+	18,  // 23: pharos.v1.TrialCounts.latency:type_name -> pharos.v1.TrialBucket
+	200, // 24: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
+	200, // 25: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
+	200, // 26: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
+	21,  // 27: pharos.v1.ApplyResponse.changes:type_name -> pharos.v1.Change
+	23,  // 28: pharos.v1.ApplyResponse.nodes:type_name -> pharos.v1.NodeApplied
+	200, // 29: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
+	200, // 30: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
+	30,  // 31: pharos.v1.HistoryResponse.records:type_name -> pharos.v1.HistoryRecord
+	12,  // 32: pharos.v1.HistoryResponse.trial:type_name -> pharos.v1.Trial
+	33,  // 33: pharos.v1.HistoryResponse.drains:type_name -> pharos.v1.AuditRecord
+	12,  // 34: pharos.v1.HistoryResponse.owner_trials:type_name -> pharos.v1.Trial
+	201, // 35: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
+	21,  // 36: pharos.v1.HistoryRecord.changes:type_name -> pharos.v1.Change
+	201, // 37: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
+	200, // 38: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
+	33,  // 39: pharos.v1.AuditLogResponse.records:type_name -> pharos.v1.AuditRecord
+	117, // 40: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
+	201, // 41: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
+	201, // 42: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
+	201, // 43: pharos.v1.AuditRecord.until:type_name -> google.protobuf.Timestamp
+	196, // 44: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
+	200, // 45: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
+	197, // 46: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
+	198, // 47: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
+	201, // 48: pharos.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	201, // 49: pharos.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
+	200, // 50: pharos.v1.LogsRequest.wait:type_name -> google.protobuf.Duration
+	39,  // 51: pharos.v1.LogsResponse.entries:type_name -> pharos.v1.LogEntry
+	38,  // 52: pharos.v1.LogsResponse.gaps:type_name -> pharos.v1.LogGap
+	117, // 53: pharos.v1.LogsResponse.unasked:type_name -> pharos.v1.Unasked
+	201, // 54: pharos.v1.LogGap.until:type_name -> google.protobuf.Timestamp
+	201, // 55: pharos.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
+	200, // 56: pharos.v1.LogEntry.total:type_name -> google.protobuf.Duration
+	39,  // 57: pharos.v1.NodeLogsResponse.entries:type_name -> pharos.v1.LogEntry
+	38,  // 58: pharos.v1.NodeLogsResponse.gaps:type_name -> pharos.v1.LogGap
+	53,  // 59: pharos.v1.StatusResponse.node:type_name -> pharos.v1.NodeStatusResponse
+	81,  // 60: pharos.v1.StatusResponse.members:type_name -> pharos.v1.Member
+	12,  // 61: pharos.v1.StatusResponse.trial:type_name -> pharos.v1.Trial
+	45,  // 62: pharos.v1.StatusResponse.registry:type_name -> pharos.v1.RegistryStatus
+	12,  // 63: pharos.v1.StatusResponse.owner_trials:type_name -> pharos.v1.Trial
+	201, // 64: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
+	46,  // 65: pharos.v1.RegistryStatus.pools:type_name -> pharos.v1.RegistryPool
+	201, // 66: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
+	47,  // 67: pharos.v1.RegistryPool.waiting:type_name -> pharos.v1.PoolChange
+	201, // 68: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
+	201, // 69: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
+	201, // 70: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
+	62,  // 71: pharos.v1.NodeStatusResponse.vips:type_name -> pharos.v1.VIPStatus
+	65,  // 72: pharos.v1.NodeStatusResponse.sessions:type_name -> pharos.v1.SessionStatus
+	74,  // 73: pharos.v1.NodeStatusResponse.listeners:type_name -> pharos.v1.ListenerStatus
+	75,  // 74: pharos.v1.NodeStatusResponse.pools:type_name -> pharos.v1.PoolStatus
+	59,  // 75: pharos.v1.NodeStatusResponse.steering:type_name -> pharos.v1.SteeringStatus
+	201, // 76: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
+	201, // 77: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
+	54,  // 78: pharos.v1.NodeStatusResponse.certificates:type_name -> pharos.v1.CertificateStatus
+	201, // 79: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
+	201, // 80: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
+	54,  // 81: pharos.v1.ListCertificatesResponse.certificates:type_name -> pharos.v1.CertificateStatus
+	60,  // 82: pharos.v1.SteeringStatus.nodes:type_name -> pharos.v1.SteeringNode
+	201, // 83: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
+	61,  // 84: pharos.v1.VIPStatus.reasons:type_name -> pharos.v1.Reason
+	201, // 85: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
+	63,  // 86: pharos.v1.VIPStatus.arp:type_name -> pharos.v1.ARPStatus
+	201, // 87: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
+	64,  // 88: pharos.v1.ARPStatus.addresses:type_name -> pharos.v1.ARPAddress
+	201, // 89: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
+	66,  // 90: pharos.v1.SessionStatus.bfd:type_name -> pharos.v1.BFDStatus
+	201, // 91: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
+	200, // 92: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
+	200, // 93: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
+	61,  // 94: pharos.v1.Announcement.reasons:type_name -> pharos.v1.Reason
+	70,  // 95: pharos.v1.RoutingResponse.nodes:type_name -> pharos.v1.NodeRoutingResponse
+	65,  // 96: pharos.v1.NodeRoutingResponse.sessions:type_name -> pharos.v1.SessionStatus
+	67,  // 97: pharos.v1.NodeRoutingResponse.announcements:type_name -> pharos.v1.Announcement
+	71,  // 98: pharos.v1.NodeRoutingResponse.brief:type_name -> pharos.v1.BriefRouting
+	72,  // 99: pharos.v1.BriefRouting.reasons:type_name -> pharos.v1.Reasons
+	73,  // 100: pharos.v1.BriefRouting.addresses:type_name -> pharos.v1.AddressRoutes
+	61,  // 101: pharos.v1.Reasons.reasons:type_name -> pharos.v1.Reason
+	76,  // 102: pharos.v1.PoolStatus.servers:type_name -> pharos.v1.ServerStatus
+	201, // 103: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
+	201, // 104: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
+	201, // 105: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
+	77,  // 106: pharos.v1.ServerStatus.addresses:type_name -> pharos.v1.ServerAddress
+	200, // 107: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
+	80,  // 108: pharos.v1.ExplainResponse.nodes:type_name -> pharos.v1.NodeExplanation
+	62,  // 109: pharos.v1.NodeExplanation.vip:type_name -> pharos.v1.VIPStatus
+	65,  // 110: pharos.v1.NodeExplanation.sessions:type_name -> pharos.v1.SessionStatus
+	59,  // 111: pharos.v1.NodeExplanation.steering:type_name -> pharos.v1.SteeringStatus
+	74,  // 112: pharos.v1.NodeExplanation.listeners:type_name -> pharos.v1.ListenerStatus
+	200, // 113: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
+	81,  // 114: pharos.v1.MembersResponse.members:type_name -> pharos.v1.Member
+	200, // 115: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	201, // 116: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
+	90,  // 117: pharos.v1.ListOperatorsResponse.certificates:type_name -> pharos.v1.OperatorCertificate
+	117, // 118: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
+	201, // 119: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
+	201, // 120: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
+	200, // 121: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
+	97,  // 122: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
+	201, // 123: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
+	200, // 124: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
+	102, // 125: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
+	102, // 126: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
+	201, // 127: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
+	201, // 128: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
+	201, // 129: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
+	201, // 130: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
+	200, // 131: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
+	200, // 132: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
+	200, // 133: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
+	200, // 134: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
+	200, // 135: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
+	4,   // 136: pharos.v1.ExplainRemovalResponse.outage:type_name -> pharos.v1.Outage
+	117, // 137: pharos.v1.ExplainRemovalResponse.unasked:type_name -> pharos.v1.Unasked
+	115, // 138: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
+	117, // 139: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
+	201, // 140: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
+	116, // 141: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
+	76,  // 142: pharos.v1.ServerOnNode.status:type_name -> pharos.v1.ServerStatus
+	200, // 143: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
+	115, // 144: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
+	23,  // 145: pharos.v1.OperateServersResponse.nodes:type_name -> pharos.v1.NodeApplied
+	117, // 146: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
+	120, // 147: pharos.v1.OperateServersResponse.unhealthy:type_name -> pharos.v1.UnhealthyServer
+	201, // 148: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
+	201, // 149: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
+	199, // 150: pharos.v1.KnownCertificates.nodes:type_name -> pharos.v1.KnownCertificates.NodesEntry
+	136, // 151: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
+	200, // 152: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
+	139, // 153: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
+	201, // 154: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	200, // 155: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
+	201, // 156: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	149, // 157: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
+	117, // 158: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
+	136, // 159: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
+	200, // 160: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
+	200, // 161: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
+	149, // 162: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
+	117, // 163: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
+	201, // 164: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
+	136, // 165: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
+	201, // 166: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
+	201, // 167: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
+	201, // 168: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
+	201, // 169: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
+	201, // 170: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
+	201, // 171: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
+	144, // 172: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
+	145, // 173: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
+	146, // 174: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
+	200, // 175: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
+	157, // 176: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
+	157, // 177: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
+	157, // 178: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
+	201, // 179: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
+	201, // 180: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
+	200, // 181: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
+	161, // 182: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	117, // 183: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
+	161, // 184: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	200, // 185: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
+	164, // 186: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
+	117, // 187: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
+	167, // 188: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
+	165, // 189: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
+	166, // 190: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
+	167, // 191: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
+	201, // 192: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
+	167, // 193: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
+	200, // 194: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
+	200, // 195: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
+	169, // 196: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
+	170, // 197: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
+	201, // 198: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
+	200, // 199: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
+	171, // 200: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
+	171, // 201: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
+	174, // 202: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
+	117, // 203: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
+	175, // 204: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
+	178, // 205: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
+	117, // 206: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
+	179, // 207: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
+	201, // 208: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
+	182, // 209: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
+	117, // 210: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
+	185, // 211: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
+	117, // 212: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
+	186, // 213: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
+	187, // 214: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
+	188, // 215: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
+	189, // 216: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
+	192, // 217: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	117, // 218: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
+	193, // 219: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
+	193, // 220: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
+	192, // 221: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	5,   // 222: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
+	24,  // 223: pharos.v1.Control.Set:input_type -> pharos.v1.SetRequest
+	25,  // 224: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
+	6,   // 225: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
+	8,   // 226: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
+	10,  // 227: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
+	28,  // 228: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
+	31,  // 229: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
+	36,  // 230: pharos.v1.Control.Logs:input_type -> pharos.v1.LogsRequest
+	26,  // 231: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
+	42,  // 232: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
+	50,  // 233: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
+	78,  // 234: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
+	183, // 235: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
+	190, // 236: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
+	68,  // 237: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
+	82,  // 238: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
+	84,  // 239: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
+	86,  // 240: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
+	88,  // 241: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
+	91,  // 242: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
+	95,  // 243: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
+	93,  // 244: pharos.v1.Control.Seal:input_type -> pharos.v1.SealRequest
+	98,  // 245: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
+	100, // 246: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
+	103, // 247: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
+	105, // 248: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
+	109, // 249: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
+	107, // 250: pharos.v1.Control.ExplainRemoval:input_type -> pharos.v1.ExplainRemovalRequest
+	113, // 251: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
+	118, // 252: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
+	158, // 253: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
+	162, // 254: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
+	151, // 255: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
+	153, // 256: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
+	155, // 257: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
+	172, // 258: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
+	180, // 259: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
+	55,  // 260: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
+	57,  // 261: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
+	176, // 262: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
+	44,  // 263: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
+	48,  // 264: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
+	137, // 265: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
+	140, // 266: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
+	142, // 267: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
+	144, // 268: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
+	145, // 269: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
+	146, // 270: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
+	147, // 271: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
+	111, // 272: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
+	121, // 273: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
+	123, // 274: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
+	134, // 275: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
+	52,  // 276: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
+	68,  // 277: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
+	150, // 278: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
+	15,  // 279: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
+	88,  // 280: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
+	158, // 281: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
+	162, // 282: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
+	183, // 283: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
+	194, // 284: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
+	172, // 285: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
+	180, // 286: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
+	176, // 287: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
+	34,  // 288: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
+	36,  // 289: pharos.v1.Peer.NodeLogs:input_type -> pharos.v1.LogsRequest
+	125, // 290: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
+	127, // 291: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
+	129, // 292: pharos.v1.Peer.ExchangeCertificates:input_type -> pharos.v1.KnownCertificates
+	130, // 293: pharos.v1.Peer.ShareCertificates:input_type -> pharos.v1.ShareCertificatesRequest
+	132, // 294: pharos.v1.Peer.Vouch:input_type -> pharos.v1.VouchRequest
+	22,  // 295: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
+	22,  // 296: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
+	41,  // 297: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
+	7,   // 298: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
+	9,   // 299: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
+	11,  // 300: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
+	29,  // 301: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
+	32,  // 302: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
+	37,  // 303: pharos.v1.Control.Logs:output_type -> pharos.v1.LogsResponse
+	27,  // 304: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
+	43,  // 305: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
+	51,  // 306: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
+	79,  // 307: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
+	184, // 308: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
+	191, // 309: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
+	69,  // 310: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
+	83,  // 311: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
+	85,  // 312: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
+	87,  // 313: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
+	89,  // 314: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
+	92,  // 315: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
+	96,  // 316: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
+	94,  // 317: pharos.v1.Control.Seal:output_type -> pharos.v1.SealResponse
+	99,  // 318: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
+	101, // 319: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
+	104, // 320: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
+	106, // 321: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
+	110, // 322: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
+	108, // 323: pharos.v1.Control.ExplainRemoval:output_type -> pharos.v1.ExplainRemovalResponse
+	114, // 324: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
+	119, // 325: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
+	159, // 326: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
+	163, // 327: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
+	152, // 328: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
+	154, // 329: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
+	156, // 330: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
+	173, // 331: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
+	181, // 332: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
+	56,  // 333: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
+	58,  // 334: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
+	177, // 335: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
+	45,  // 336: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
+	49,  // 337: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
+	138, // 338: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
+	141, // 339: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
+	143, // 340: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
+	149, // 341: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
+	149, // 342: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
+	149, // 343: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
+	148, // 344: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
+	112, // 345: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
+	122, // 346: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
+	124, // 347: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
+	135, // 348: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
+	53,  // 349: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
+	70,  // 350: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
+	149, // 351: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
+	16,  // 352: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
+	89,  // 353: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
+	160, // 354: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
+	168, // 355: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
+	185, // 356: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
+	195, // 357: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
+	174, // 358: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
+	182, // 359: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
+	178, // 360: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
+	35,  // 361: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
+	40,  // 362: pharos.v1.Peer.NodeLogs:output_type -> pharos.v1.NodeLogsResponse
+	126, // 363: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
+	128, // 364: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
+	129, // 365: pharos.v1.Peer.ExchangeCertificates:output_type -> pharos.v1.KnownCertificates
+	131, // 366: pharos.v1.Peer.ShareCertificates:output_type -> pharos.v1.ShareCertificatesResponse
+	133, // 367: pharos.v1.Peer.Vouch:output_type -> pharos.v1.VouchResponse
+	295, // [295:368] is the sub-list for method output_type
+	222, // [222:295] is the sub-list for method input_type
+	222, // [222:222] is the sub-list for extension type_name
+	222, // [222:222] is the sub-list for extension extendee
+	0,   // [0:222] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_pharosv1_pharos_proto_init() }

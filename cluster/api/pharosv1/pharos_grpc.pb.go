@@ -87,7 +87,7 @@ type ControlClient interface {
 	// Get returns the configuration that the asked node last learned of.
 	Get(ctx context.Context, in *GetRequest, opts ...grpc.CallOption) (*GetResponse, error)
 	// BeginTrial makes one node, or all of them, run a configuration for a limited time. Until the
-	// trial ends, the configuration cannot be changed otherwise.
+	// trial ends, the same owner can make no other change. The platform and each owner can have one trial.
 	BeginTrial(ctx context.Context, in *BeginTrialRequest, opts ...grpc.CallOption) (*BeginTrialResponse, error)
 	// EndTrial keeps the configuration of a trial, or takes it back.
 	EndTrial(ctx context.Context, in *EndTrialRequest, opts ...grpc.CallOption) (*EndTrialResponse, error)
@@ -741,7 +741,7 @@ type ControlServer interface {
 	// Get returns the configuration that the asked node last learned of.
 	Get(context.Context, *GetRequest) (*GetResponse, error)
 	// BeginTrial makes one node, or all of them, run a configuration for a limited time. Until the
-	// trial ends, the configuration cannot be changed otherwise.
+	// trial ends, the same owner can make no other change. The platform and each owner can have one trial.
 	BeginTrial(context.Context, *BeginTrialRequest) (*BeginTrialResponse, error)
 	// EndTrial keeps the configuration of a trial, or takes it back.
 	EndTrial(context.Context, *EndTrialRequest) (*EndTrialResponse, error)

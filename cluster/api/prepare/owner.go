@@ -29,7 +29,7 @@ func CheckOwner(cfg config.Config, owner string) error {
 
 // Compose returns the valid configuration that a state has after a request. part is the result of Requested or Edited.
 // It returns gRPC statuses as errors.
-func (p *Preparer) Compose(_ context.Context, state fsm.State, request *pharosv1.ApplyRequest, part config.Config) (config.Config, error) {
+func (p *Preparer) Compose(ctx context.Context, state fsm.State, request *pharosv1.ApplyRequest, part config.Config) (config.Config, error) {
 	present, owner := state.Snapshot.Config, request.GetOwner()
 	if err := CheckOwner(present, owner); err != nil {
 		return present, err
@@ -50,6 +50,9 @@ func (p *Preparer) Compose(_ context.Context, state fsm.State, request *pharosv1
 	}
 	if len(present.Owners) > 0 {
 		if err := p.leavesRoom(present, cfg, owner); err != nil {
+			return present, err
+		}
+		if err := p.CheckTrials(ctx, state, request, part); err != nil {
 			return present, err
 		}
 		p.checked.Store(&cfg)

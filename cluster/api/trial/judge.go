@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/peers"
@@ -64,10 +65,10 @@ func (s *Service) askTrial(ctx context.Context, t fsm.Trial) askedTrial {
 	return asked
 }
 
-// scopeOf returns the traffic that the running trial touches.
-func scopeOf(state fsm.State) canary.Scope {
-	tried, _ := state.Tried() // The state machine has checked the patch, and a canary that cannot apply it is rolled back.
-	return canary.ScopeOf(state.Snapshot.Config, tried.Snapshot.Config)
+// scopeOf returns the traffic that a running trial touches.
+func scopeOf(state fsm.State, t *fsm.Trial) canary.Scope {
+	tried, _ := t.On(state.Snapshot.Config) // The state machine has checked the patch, and a canary that cannot apply it is rolled back.
+	return canary.ScopeOf(state.Snapshot.Config, tried)
 }
 
 func (a askedTrial) figures(scope canary.Scope) []canary.Figure {
@@ -77,7 +78,6 @@ func (a askedTrial) figures(scope canary.Scope) []canary.Figure {
 
 // judging is a trial that this node judges as the leader.
 type judging struct {
-	id    string
 	judge *canary.Judge
 	scope canary.Scope
 	since time.Time     // when this node began to judge
@@ -87,27 +87,45 @@ type judging struct {
 // JudgeTrials ends trials while this node is the leader. A new leader continues where the last one was: the
 // nodes have the counts.
 func (s *Service) JudgeTrials(ctx context.Context) {
-	tick := time.NewTicker(judgeEvery)
-	defer tick.Stop()
-	var now *judging
+	var judges sync.WaitGroup
+	defer judges.Wait()
+	var judged sync.Map // the IDs of the trials that have a judge
 	for {
 		state := s.Cluster.State()
-		t := state.Trial
-		leader, _ := s.Cluster.Leader()
-		switch {
-		case t == nil || leader != s.Identity.Name():
-			now = nil
-		case now == nil || now.id != t.ID:
-			tick.Reset(judgeEvery)
-			now = &judging{id: t.ID, scope: scopeOf(state), judge: canary.NewJudge(int(t.For / judgeEvery)), since: time.Now(), spent: min(max(time.Since(t.Began), 0), t.For)}
-			fallthrough
-		default:
-			if end := s.decide(ctx, now, *t); end != nil && ctx.Err() == nil {
-				s.end(ctx, *t, *end)
+		for _, t := range state.Trials() {
+			if !s.judges(t) {
+				continue
+			}
+			if _, has := judged.LoadOrStore(t.ID, true); !has {
+				judges.Go(func() {
+					defer judged.Delete(t.ID)
+					s.judge(ctx, state, t)
+				})
 			}
 		}
-		if now == nil {
-			tick.Reset(pulse.Within(judgeEvery))
+		select {
+		case <-pulse.After(judgeEvery):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// judges reports whether a trial still runs, and this node leads.
+func (s *Service) judges(t *fsm.Trial) bool {
+	leader, _ := s.Cluster.Leader()
+	now := s.Cluster.State().TrialOf(t.Owner)
+	return leader == s.Identity.Name() && now != nil && now.ID == t.ID
+}
+
+// judge looks at one trial of a state regularly, until it has ended or another node leads.
+func (s *Service) judge(ctx context.Context, state fsm.State, t *fsm.Trial) {
+	tick := time.NewTicker(judgeEvery)
+	defer tick.Stop()
+	j := &judging{scope: scopeOf(state, t), judge: canary.NewJudge(int(t.For / judgeEvery)), since: time.Now(), spent: min(max(time.Since(t.Began), 0), t.For)}
+	for s.judges(t) {
+		if end := s.decide(ctx, j, *t); end != nil && ctx.Err() == nil {
+			s.end(ctx, *t, *end)
 		}
 		select {
 		case <-tick.C:
@@ -139,7 +157,7 @@ func (s *Service) decide(ctx context.Context, j *judging, t fsm.Trial) *fsm.EndT
 
 // end submits the judgement. If that fails, the next look decides again.
 func (s *Service) end(ctx context.Context, t fsm.Trial, end fsm.EndTrial) {
-	end.ID, end.Judged = t.ID, true
+	end.ID, end.Owner, end.Judged = t.ID, t.Owner, true
 	ctx, cancel := context.WithTimeout(ctx, s.Leader.LeaderWait)
 	defer cancel()
 	result, err := s.Leader.ProposeHere(ctx, fsm.Command{By: s.Identity.Name(), Note: &fsm.Note{}, EndTrial: &end})
@@ -148,13 +166,13 @@ func (s *Service) end(ctx context.Context, t fsm.Trial, end fsm.EndTrial) {
 		return
 	}
 	s.Auditor.Log().Add(audit.Record{
-		By: s.Identity.Name(), Role: "node", Action: "end-trial", Object: view.EndedTrial(view.Trial(s.Cluster.State())), Outcome: audit.Done, Comment: end.Reason,
+		By: s.Identity.Name(), Role: "node", Action: "end-trial", Owner: t.Owner, Object: view.EndedTrial(view.Trial(s.Cluster.State(), t.Owner)), Outcome: audit.Done, Comment: end.Reason,
 	})
 	level := s.Logger.Info
 	if !end.Keep {
 		level = s.Logger.Warn
 	}
-	level("a trial has ended", "id", t.ID, "by", t.By, "kept", end.Keep, "reason", end.Reason, "version", result.Version)
+	level("a trial has ended", "id", t.ID, "owner", t.Owner, "by", t.By, "kept", end.Keep, "reason", end.Reason, "version", result.Version)
 }
 
 // canaryNode converts the answer of a node.

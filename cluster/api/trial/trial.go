@@ -71,39 +71,34 @@ func (s *Service) BeginTrial(ctx context.Context, request *pharosv1.BeginTrialRe
 	defer release()
 	apply := &pharosv1.ApplyRequest{
 		File: request.GetFile(), Document: request.GetDocument(), OfVersion: request.OfVersion, AllowEmpty: request.GetAllowEmpty(),
-		Base: request.Base, Force: request.GetForce(), Owner: request.GetOwner(),
+		Base: request.Base, Force: request.GetForce(), Owner: request.GetOwner(), DryRun: request.GetDryRun(),
 	}
-	config, err := s.Preparer.Requested(ctx, apply)
+	owner := request.GetOwner()
+	part, err := s.Preparer.Requested(ctx, apply)
 	if err != nil {
 		return nil, err
 	}
-	state := s.Cluster.State()
 	if request.GetDryRun() {
-		config = redact.WithoutGuesses(ctx, config, state.Snapshot.Config.Part(apply.GetOwner()))
-	}
-	if config, err = s.Preparer.Compose(ctx, state, apply, config); err != nil {
-		return nil, err
+		part = redact.WithoutGuesses(ctx, part, s.Cluster.State().Snapshot.Config.Part(owner))
 	}
 	on := ""
 	if request.GetCanary() {
-		if on, err = s.chooseCanary(ctx, request.GetNode()); err != nil {
+		if on, err = s.chooseCanary(ctx, request.GetNode(), owner); err != nil {
 			return nil, err
 		}
 	}
-	begin := fsm.BeginTrial{ID: rand.Text()[:12], Canary: on, For: last, Seed: leader.NewSeed(), From: note.From, Comment: note.Comment}
-	command := fsm.Command{By: calls.Caller(ctx), BeginTrial: &begin}
-	result, state, err := s.beginTrial(ctx, command, config, request)
+	begin := fsm.BeginTrial{ID: rand.Text()[:12], Owner: owner, Canary: on, For: last, Seed: leader.NewSeed(), From: note.From, Comment: note.Comment}
+	result, state, cfg, err := s.beginTrial(ctx, fsm.Command{By: calls.Caller(ctx), BeginTrial: &begin}, apply, part)
 	if err != nil {
 		return nil, err
 	}
-	response = &pharosv1.BeginTrialResponse{Changes: view.Changes(state.Snapshot.Config, state.Renewed(config))}
-	response.Warnings = advice.ForChange(state.Snapshot.Config, config, s.Peers.NodeNames(state))
+	response = &pharosv1.BeginTrialResponse{Changes: view.ChangesOf(owner, state.Snapshot.Config, cfg)}
+	response.Warnings = advice.ForChange(state.Snapshot.Config.Part(owner), part, s.Peers.NodeNames(state))
 	if request.GetDryRun() {
-		response.Trial = &pharosv1.Trial{Version: state.Snapshot.Version + 1, Canary: on}
+		response.Trial = &pharosv1.Trial{Owner: owner, Version: state.Snapshot.Version + 1, Canary: on}
 		return response, nil
 	}
-	now := s.Cluster.State()
-	response.Trial = view.Trial(now)
+	response.Trial = view.Trial(s.Cluster.State(), owner)
 	release()
 	response.Nodes = s.Peers.AwaitRevision(ctx, result.Revision, timeout)
 	if on != "" {
@@ -112,34 +107,32 @@ func (s *Service) BeginTrial(ctx context.Context, request *pharosv1.BeginTrialRe
 	return response, nil
 }
 
-// beginTrial submits the command, with what the configuration changes in the present one. It returns the
-// state that was present. Of a dry run, it makes only the checks.
-func (s *Service) beginTrial(ctx context.Context, command fsm.Command, config config.Config, request *pharosv1.BeginTrialRequest) (fsm.Result, fsm.State, error) {
-	for {
-		state := s.Cluster.State()
-		config = state.Renewed(config)
-		if t := state.TrialAt(time.Now()); t != nil {
-			return fsm.Result{}, state, status.Errorf(codes.FailedPrecondition, "%v: %s", fsm.ErrTrialRuns, t.Waits())
+// beginTrial submits the command, with what an owner's new part changes in its present one. It returns the
+// state that was present, and the whole configuration with that part. Of a dry run, it makes only the checks.
+func (s *Service) beginTrial(ctx context.Context, command fsm.Command, request *pharosv1.ApplyRequest, part config.Config) (result fsm.Result, state fsm.State, cfg config.Config, err error) {
+	for owner := request.GetOwner(); ; s.Leader.CatchUp(ctx, result.Revision) { // It repeats if another change came first.
+		state = s.Cluster.State()
+		if t := state.TrialOf(owner); t.RunsAt(time.Now()) {
+			return result, state, cfg, status.Errorf(codes.FailedPrecondition, "%v: %s", fsm.ErrTrialRuns, t.Waits())
 		}
-		if diff.Equal(config, state.Snapshot.Config) {
-			return fsm.Result{}, state, status.Errorf(codes.FailedPrecondition, "there is nothing to try: the document changes nothing in version %d", state.Snapshot.Version)
+		if cfg, err = s.Preparer.Compose(ctx, state, request, part); err != nil {
+			return result, state, cfg, err
+		}
+		if diff.Equal(cfg, state.Snapshot.Config) {
+			return result, state, cfg, status.Errorf(codes.FailedPrecondition, "there is nothing to try: the document changes nothing in version %d", state.Snapshot.Version)
 		}
 		begin := *command.BeginTrial
-		begin.Of, begin.Patch = state.Snapshot.Version, diff.NewPatch(state.Snapshot.Config, config)
+		begin.Of, begin.Patch = state.Snapshot.Version, fsm.TrialPatch(state.Snapshot.Config, owner, cfg.Part(owner))
 		command.BeginTrial = &begin
 		if err := s.Builds.CanRead(ctx, state, command); err != nil || request.GetDryRun() {
-			return fsm.Result{}, state, err
+			return result, state, cfg, err
 		}
-		result, err := s.Leader.ProposeLarge(ctx, command, len(request.GetDocument()))
-		if err != nil {
-			return result, state, err
+		if result, err = s.Leader.ProposeLarge(ctx, command, len(request.GetDocument())); err != nil {
+			return result, state, cfg, err
 		}
-		if err := result.Err(); err == nil {
-			return result, state, nil
-		} else if !errors.Is(err, fsm.ErrConflict) || request.Base != nil || ctx.Err() != nil {
-			return result, state, apierr.Refused(err)
+		if err := result.Err(); !errors.Is(err, fsm.ErrConflict) || ctx.Err() != nil {
+			return result, state, cfg, apierr.Refused(err)
 		}
-		s.Leader.CatchUp(ctx, result.Revision) // another change came first
 	}
 }
 
@@ -149,20 +142,23 @@ func (s *Service) EndTrial(ctx context.Context, request *pharosv1.EndTrialReques
 		s.Auditor.LogChange(ctx, "end_trial", err, "id", request.GetId(), "keep", request.GetKeep(), "version", response.GetTrial().GetVersion())
 	}()
 	s.Leader.CatchUp(ctx, 0)
-	state := s.Cluster.State()
-	id := request.GetId()
-	if id == "" {
-		if state.Trial == nil {
-			return nil, noTrial(state)
-		}
-		id = state.Trial.ID
+	state, owner := s.Cluster.State(), request.GetOwner()
+	if err := prepare.CheckOwner(state.Snapshot.Config, owner); err != nil {
+		return nil, err
 	}
-	end := &fsm.EndTrial{ID: id, Keep: request.GetKeep(), Reason: calls.Caller(ctx) + " rolled it back"}
+	id, t := request.GetId(), state.TrialOf(owner)
+	if id == "" {
+		if t == nil {
+			return nil, noTrial(state, owner)
+		}
+		id = t.ID
+	}
+	end := &fsm.EndTrial{ID: id, Owner: owner, Keep: request.GetKeep(), Reason: calls.Caller(ctx) + " rolled it back"}
 	if end.Keep {
 		end.Reason = calls.Caller(ctx) + " has confirmed it"
 	}
-	if state.Trial != nil && state.Trial.Canary != "" {
-		end.Figures = s.askTrial(ctx, *state.Trial).figures(scopeOf(state))
+	if t != nil && t.Canary != "" {
+		end.Figures = s.askTrial(ctx, *t).figures(scopeOf(state, t))
 	}
 	note, err := calls.Note(ctx, "")
 	if err != nil {
@@ -171,31 +167,42 @@ func (s *Service) EndTrial(ctx context.Context, request *pharosv1.EndTrialReques
 	if err := s.Leader.CarryOut(ctx, fsm.Command{By: calls.Caller(ctx), Note: note, EndTrial: end}); err != nil {
 		return nil, err
 	}
-	return &pharosv1.EndTrialResponse{Trial: view.Trial(s.Cluster.State())}, nil
+	return &pharosv1.EndTrialResponse{Trial: view.Trial(s.Cluster.State(), owner)}, nil
 }
 
 // noTrial returns the error for an end without a trial, with what became of the last one.
-func noTrial(state fsm.State) error {
+func noTrial(state fsm.State, owner string) error {
 	text := "no configuration is on trial"
-	if last := state.LastTrial; last != nil {
+	if len(state.Snapshot.Config.Owners) > 0 {
+		text = config.OwnerName(owner) + " has no configuration on trial"
+	}
+	if last := state.LastTrialOf(owner); last != nil {
 		text += ": the last one has ended: " + last.Reason
+	}
+	if _, owners := view.RunningTrials(state, owner); len(owners) > 0 {
+		text += "; to end the trial of an owner, name it, as in --owner " + owners[0].GetOwner()
 	}
 	return status.Error(codes.FailedPrecondition, text)
 }
 
 // GetTrial implements pharosv1.ControlServer.
-func (s *Service) GetTrial(ctx context.Context, _ *pharosv1.GetTrialRequest) (*pharosv1.GetTrialResponse, error) {
-	state := s.Cluster.State()
-	response := &pharosv1.GetTrialResponse{Trial: view.Trial(state)}
-	if state.Trial == nil {
+func (s *Service) GetTrial(ctx context.Context, request *pharosv1.GetTrialRequest) (*pharosv1.GetTrialResponse, error) {
+	state, owner := s.Cluster.State(), request.GetOwner()
+	if err := prepare.CheckOwner(state.Snapshot.Config, owner); err != nil {
+		return nil, err
+	}
+	response := &pharosv1.GetTrialResponse{Trial: view.Trial(state, owner)}
+	_, response.OwnerTrials = view.RunningTrials(state, owner)
+	t := state.TrialOf(owner)
+	if t == nil {
 		return response, nil
 	}
-	if tried, err := state.Tried(); err == nil {
-		response.Changes = view.Changes(state.Snapshot.Config, tried.Snapshot.Config)
+	if tried, err := t.On(state.Snapshot.Config); err == nil {
+		response.Changes = view.ChangesOf(owner, state.Snapshot.Config, tried)
 	}
-	if state.Trial.Canary != "" {
-		asked := s.askTrial(ctx, *state.Trial)
-		response.Trial.Figures, response.Unasked = view.Figures(asked.figures(scopeOf(state))), peers.Unasked(asked.silent)
+	if t.Canary != "" {
+		asked := s.askTrial(ctx, *t)
+		response.Trial.Figures, response.Unasked = view.Figures(asked.figures(scopeOf(state, t))), peers.Unasked(asked.silent)
 	}
 	return response, nil
 }
@@ -206,7 +213,7 @@ func (s *Service) NodeTrial(_ context.Context, request *pharosv1.NodeTrialReques
 }
 
 // chooseCanary returns the node that tries a configuration: see canary.Choose.
-func (s *Service) chooseCanary(ctx context.Context, asked string) (string, error) {
+func (s *Service) chooseCanary(ctx context.Context, asked, owner string) (string, error) {
 	if err := listing.Known("node", asked, s.Peers.NodeNames(s.Cluster.State())); err != nil {
 		return "", err
 	}
@@ -216,11 +223,16 @@ func (s *Service) chooseCanary(ctx context.Context, asked string) (string, error
 	}
 	answers, reasons := s.Statuses.OfLive(ctx, live)
 	leader, _ := s.Cluster.Leader()
+	busy := map[string]bool{}
+	for other, node := range s.Cluster.State().Canaries() {
+		busy[node] = busy[node] || other == config.Platform || owner == config.Platform
+	}
 	var candidates []canary.Candidate
 	for _, m := range live {
 		answer := answers[m.Name]
 		c := canary.Candidate{
 			Name: m.Name, Silent: reasons[m.Name], Draining: answer.GetDraining(), ApplyError: answer.GetApplyError(), Troubled: troubled(answer), Leader: m.Name == leader,
+			Busy: busy[m.Name],
 		}
 		for _, v := range answer.GetVips() {
 			if draws(v) {

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/canary"
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
@@ -19,24 +21,24 @@ const (
 	TrialRolledBack = "taken_back"
 )
 
-// Trial describes the trial that runs, without figures, or else the last one; nil: there is none.
-func Trial(state fsm.State) *pharosv1.Trial {
-	if t := state.Trial; t != nil {
+// Trial describes the trial that an owner or the platform runs, without figures, or else its last one; nil: there is none.
+func Trial(state fsm.State, owner string) *pharosv1.Trial {
+	if t := state.TrialOf(owner); t != nil {
 		view := &pharosv1.Trial{
-			Id: t.ID, State: TrialRunning, Version: state.Snapshot.Version + 1, By: t.By, Comment: t.Comment, Canary: t.Canary,
+			Id: t.ID, Owner: owner, State: TrialRunning, Version: state.Snapshot.Version + 1, By: t.By, Comment: t.Comment, Canary: t.Canary,
 			Began: timestamppb.New(t.Began), Ends: timestamppb.New(t.Began.Add(t.For)), For: durationpb.New(t.For),
 		}
-		if state.TrialAt(time.Now()) == nil { // there was no leader to write it down
+		if !t.RunsAt(time.Now()) { // there was no leader to write it down
 			view.State, view.Reason = TrialRolledBack, "the trial timed out"
 		}
 		return view
 	}
-	t := state.LastTrial
+	t := state.LastTrialOf(owner)
 	if t == nil {
 		return nil
 	}
 	view := &pharosv1.Trial{
-		Id: t.ID, State: TrialKept, Version: state.Snapshot.Version, By: t.By, Comment: t.Comment, Canary: t.Canary,
+		Id: t.ID, Owner: owner, State: TrialKept, Version: cmp.Or(t.Version, state.Snapshot.Version), By: t.By, Comment: t.Comment, Canary: t.Canary,
 		Began: timestamppb.New(t.Began), Ends: timestamppb.New(t.Ended), For: durationpb.New(t.Ended.Sub(t.Began)),
 		EndedBy: t.EndedBy, Reason: t.Reason, Undecided: t.EndedBy == "" && canary.Undecided(t.Reason), Figures: Figures(t.Figures),
 	}
@@ -46,12 +48,18 @@ func Trial(state fsm.State) *pharosv1.Trial {
 	return view
 }
 
-// RunningTrial describes the trial that runs; nil: none does.
-func RunningTrial(state fsm.State) *pharosv1.Trial {
-	if state.TrialAt(time.Now()) == nil {
-		return nil
+// RunningTrials describes the trial that an owner or the platform runs, if any. The platform also gets those of the owners.
+func RunningTrials(state fsm.State, owner string) (own *pharosv1.Trial, owners []*pharosv1.Trial) {
+	for _, t := range state.Trials() {
+		switch {
+		case !t.RunsAt(time.Now()):
+		case t.Owner == owner:
+			own = Trial(state, owner)
+		case owner == config.Platform:
+			owners = append(owners, Trial(state, t.Owner))
+		}
 	}
-	return Trial(state)
+	return own, owners
 }
 
 // EndedTrial says for the audit log what became of a trial.
@@ -75,4 +83,10 @@ func measureView(m canary.Measured) *pharosv1.TrialMeasure {
 	return &pharosv1.TrialMeasure{
 		Requests: m.Requests, Errors: m.Errors, Median: durationpb.New(m.Median), P95: durationpb.New(m.P95), Healthy: int32(m.Healthy), Servers: int32(m.Servers),
 	}
+}
+
+// RunningTrial describes the trial that the platform runs; nil: none.
+func RunningTrial(state fsm.State) *pharosv1.Trial {
+	own, _ := RunningTrials(state, config.Platform)
+	return own
 }

@@ -33,6 +33,9 @@ func (s *Cluster) Rollout(ctx context.Context) (string, error) {
 	if t := answer.GetTrial(); t != nil {
 		return fmt.Sprintf("version %d of the configuration is on trial", t.GetVersion()), nil
 	}
+	if all := answer.GetOwnerTrials(); len(all) > 0 {
+		return fmt.Sprintf("a change by owner %s is on trial", all[0].GetOwner()), nil
+	}
 	for _, m := range answer.GetMembers() {
 		if m.GetAlive() && m.GetAppliedVersion() < answer.GetVersion() {
 			return fmt.Sprintf("%s does not run version %d of the configuration yet", m.GetName(), answer.GetVersion()), nil

@@ -18,8 +18,12 @@ type counts struct {
 	latency          meter.Histogram
 }
 
-// Begin starts to count from zero.
-func (t *Tally) Begin() { t.counts.Store(new(counts)) }
+// Begin starts to count from zero, unless the tally is on already.
+func (t *Tally) Begin() {
+	if !t.On() {
+		t.counts.CompareAndSwap(nil, new(counts))
+	}
+}
 
 // End stops counting.
 func (t *Tally) End() { t.counts.Store(nil) }

@@ -104,7 +104,7 @@ func (v Result) unapplied() error {
 func (v Result) untried() error {
 	for _, n := range v.Nodes {
 		if !n.Applied {
-			return fmt.Errorf("%s cannot run the configuration: %s: \"pharos trial abort\" rolls it back immediately", n.Node, n.Reason)
+			return fmt.Errorf("%s cannot run the configuration: %s: %s rolls it back immediately", n.Node, n.Reason, v.Trial.Command("trial abort"))
 		}
 	}
 	return nil

@@ -115,17 +115,17 @@ func (f *trialFlags) await(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	defer tick.Stop()
 	last := time.Now()
 	for {
-		v, err := views.AskTrial(ctx, c)
+		v, _, err := views.AskTrial(ctx, c, begun.Owner)
 		var unreached *client.Error
 		switch {
 		case ctx.Err() != nil:
-			return nil, fmt.Errorf("%w: the trial continues, and the cluster will keep or roll back the change: \"pharos trial\" shows the result", apierr.ErrUncertain)
+			return nil, fmt.Errorf("%w: the trial continues, and the cluster will keep or roll back the change: %s shows the result", apierr.ErrUncertain, begun.Command("trial"))
 		case errors.As(err, &unreached) && unreached.Unreached: // the node may restart
 		case err != nil:
 			return nil, err
 		case c.Stale() != "": // A node that is cut off ends the trial by its own clock, while the others may keep the change.
 		case v == nil || v.ID != begun.ID:
-			return nil, fmt.Errorf("%w: the trial has ended, and the configuration has changed since: see \"pharos history\"", apierr.ErrUncertain)
+			return nil, fmt.Errorf("%w: the trial has ended, and the configuration has changed since: see %s", apierr.ErrUncertain, begun.Command("history"))
 		case v.State != view.TrialRunning:
 			return v, nil
 		case report && time.Since(last) >= trialReport:

@@ -18,11 +18,12 @@ import (
 )
 
 type historyView struct {
-	Version uint64        `json:"version"`        // This is the current version.
-	Oldest  uint64        `json:"oldest_version"` // This is the oldest version that is still available.
-	Trial   *views.Trial  `json:"trial,omitempty"`
-	Records []recordView  `json:"records"`          // The newest record comes first.
-	Drains  []views.Event `json:"drains,omitempty"` // These are the drains and undrains of nodes, the newest first.
+	Version     uint64         `json:"version"`        // This is the current version.
+	Oldest      uint64         `json:"oldest_version"` // This is the oldest version that is still available.
+	Trial       *views.Trial   `json:"trial,omitempty"`
+	OwnerTrials []*views.Trial `json:"owner_trials,omitempty"`
+	Records     []recordView   `json:"records"`          // The newest record comes first.
+	Drains      []views.Event  `json:"drains,omitempty"` // These are the drains and undrains of nodes, the newest first.
 }
 
 type recordView struct {
@@ -45,7 +46,7 @@ func (r recordView) author() string {
 
 func historyViewOf(answer *pharosv1.HistoryResponse) historyView {
 	view := historyView{Version: answer.GetVersion(), Oldest: answer.GetOldestVersion(), Trial: views.TrialOf(answer.GetTrial()), Records: []recordView{}}
-	view.Drains = views.EventsOf(answer.GetDrains())
+	view.OwnerTrials, view.Drains = views.TrialsOf(answer.GetOwnerTrials()), views.EventsOf(answer.GetDrains())
 	for _, r := range answer.GetRecords() {
 		view.Records = append(view.Records, recordView{
 			Version: r.GetVersion(), Revision: r.GetRevision(), Time: r.GetTime().AsTime(), By: r.GetBy(), From: r.GetFrom(), Comment: r.GetComment(),
@@ -85,6 +86,9 @@ The section "history" of the configuration says how many changes are kept.`,
 func historyTable(w io.Writer, view historyView) {
 	if view.Trial != nil {
 		fmt.Fprintln(w, view.Trial.Sentence()+".")
+	}
+	for _, t := range view.OwnerTrials {
+		fmt.Fprintln(w, t.Sentence()+".")
 	}
 	if len(view.Records)+len(view.Drains) == 0 {
 		fmt.Fprintf(w, "Version %d has no history yet: it begins with the next change.\n", view.Version)

@@ -20,18 +20,29 @@ func newTrialCommand(o *cli.Options) *cobra.Command {
 		Long: `Show the configuration that "pharos apply --canary" or "--confirm" has put on trial: what
 it changes, who started it and when it ends. For a canary, it also compares the traffic on
 that node with the other nodes. After the end, it shows the outcome, until the
-configuration changes again.`,
+next change. The platform and each owner can have one trial: --owner chooses it. Without
+--owner, the running trials of all owners are listed too.`,
 		Args: cli.Args(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return o.Ask(cmd, 0, func(ctx context.Context, client *client.Client) error {
-				view, err := views.AskTrial(ctx, client)
+				own, owners, err := views.AskTrial(ctx, client, o.Owner)
 				if err != nil {
 					return err
 				}
-				if view == nil {
-					return o.Show(cmd, struct{}{}, func(w io.Writer) { fmt.Fprintln(w, "No configuration is on trial.") })
-				}
-				return o.Show(cmd, view, view.Table)
+				view := struct {
+					*views.Trial
+					OwnerTrials []*views.Trial `json:"owner_trials,omitempty"`
+				}{own, owners}
+				return o.Show(cmd, view, func(w io.Writer) {
+					if own != nil {
+						own.Table(w)
+					} else if len(owners) == 0 {
+						fmt.Fprintln(w, "No configuration is on trial.")
+					}
+					for _, t := range owners {
+						fmt.Fprintln(w, t.Sentence()+".")
+					}
+				})
 			})
 		},
 	}

@@ -52,6 +52,9 @@ func (v Status) Table(w io.Writer) {
 	if v.Trial != nil {
 		cli.Row(w, "trial", v.Trial.Sentence())
 	}
+	for _, t := range v.OwnerTrials {
+		cli.Row(w, "trial", t.Sentence())
+	}
 	cli.Row(w, "draining", cli.YesNo(v.Draining))
 	connections := fmt.Sprint(v.Connections)
 	if v.OldProcessConnections > 0 {

@@ -16,6 +16,7 @@ import (
 // Trial is a configuration that runs for a limited time, or did.
 type Trial struct {
 	ID      string     `json:"id,omitempty"`
+	Owner   string     `json:"owner,omitempty"`
 	State   string     `json:"state,omitempty"` // running, kept or taken_back
 	Version uint64     `json:"version"`
 	By      string     `json:"by,omitempty"`
@@ -54,13 +55,21 @@ func TrialOf(t *pharosv1.Trial) *Trial {
 		return nil
 	}
 	view := &Trial{
-		ID: t.GetId(), State: t.GetState(), Version: t.GetVersion(), By: t.GetBy(), Comment: t.GetComment(), Canary: t.GetCanary(),
+		ID: t.GetId(), Owner: t.GetOwner(), State: t.GetState(), Version: t.GetVersion(), By: t.GetBy(), Comment: t.GetComment(), Canary: t.GetCanary(),
 		Began: cli.Timestamp(t.GetBegan()), Ends: cli.Timestamp(t.GetEnds()), EndedBy: t.GetEndedBy(), Reason: t.GetReason(), Undecided: t.GetUndecided(),
 	}
 	for _, f := range t.GetFigures() {
 		view.Figures = append(view.Figures, trialFigure{Kind: f.GetKind(), Name: f.GetName(), Canary: measureOf(f.GetCanary()), Others: measureOf(f.GetOthers())})
 	}
 	return view
+}
+
+// TrialsOf converts the API's messages.
+func TrialsOf(all []*pharosv1.Trial) (views []*Trial) {
+	for _, t := range all {
+		views = append(views, TrialOf(t))
+	}
+	return views
 }
 
 func measureOf(m *pharosv1.TrialMeasure) measure {
@@ -79,20 +88,33 @@ func (t *Trial) RunningVersion() uint64 {
 	return t.Version - 1
 }
 
+// Command returns a command that concerns this trial, in quotes.
+func (t *Trial) Command(name string) string {
+	if t.Owner != "" {
+		name += " --owner " + t.Owner
+	}
+	return `"pharos ` + name + `"`
+}
+
 // Sentence says in one line what the trial is, or what became of it.
 func (t *Trial) Sentence() string {
-	where := cmp.Or(t.Canary, "all nodes")
+	where, by, what := cmp.Or(t.Canary, "all nodes"), t.By, fmt.Sprintf("Version %d", t.Version)
+	if t.Owner != "" {
+		if by += " for owner " + t.Owner; t.State == view.TrialRunning {
+			what = "A change" // Other owners may take the next versions.
+		}
+	}
 	switch t.State {
 	case view.TrialRunning:
 		next := "Then it is kept, unless " + t.Canary + " does worse than the others or gets too few requests"
 		if t.Canary == "" {
-			next = `Then it is rolled back, unless "pharos confirm" keeps it`
+			next = "Then it is rolled back, unless " + t.Command("confirm") + " keeps it"
 		}
-		return fmt.Sprintf("Version %d by %s is on trial on %s until %s. %s", t.Version, t.By, where, cli.Time(t.Ends), next)
+		return fmt.Sprintf("%s by %s is on trial on %s until %s. %s", what, by, where, cli.Time(t.Ends), next)
 	case view.TrialKept:
-		return fmt.Sprintf("Version %d by %s was kept after its trial on %s: %s", t.Version, t.By, where, t.Reason)
+		return fmt.Sprintf("%s by %s was kept after its trial on %s: %s", what, by, where, t.Reason)
 	default:
-		return fmt.Sprintf("The change by %s was rolled back after its trial on %s: %s", t.By, where, t.Reason)
+		return fmt.Sprintf("The change by %s was rolled back after its trial on %s: %s", by, where, t.Reason)
 	}
 }
 
@@ -129,14 +151,15 @@ func (m measure) row(w io.Writer, what, on string) {
 	cli.Row(w, what, on, m.Requests, errs, m.Median, m.P95, servers)
 }
 
-// AskTrial returns the running or last trial with its changes, or nil if there is none.
-func AskTrial(ctx context.Context, client *client.Client) (*Trial, error) {
-	answer, err := client.GetTrial(ctx, &pharosv1.GetTrialRequest{})
+// AskTrial returns the running or last trial of an owner with its changes, or nil if there is none. The platform also
+// gets the running trials of the owners.
+func AskTrial(ctx context.Context, client *client.Client, owner string) (own *Trial, owners []*Trial, err error) {
+	answer, err := client.GetTrial(ctx, &pharosv1.GetTrialRequest{Owner: owner})
 	view := TrialOf(answer.GetTrial())
 	if view != nil {
 		view.Changes, view.Unasked = ChangesOf(answer.GetChanges()), UnaskedOf(answer.GetUnasked())
 	}
-	return view, err
+	return view, TrialsOf(answer.GetOwnerTrials()), err
 }
 
 // Progress sums up the traffic so far. The kinds of figures count the same requests, so it takes only the first.
