@@ -14,6 +14,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/apierr"
 	"github.com/pharos-lb/pharos/cluster/api/peers"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/scope"
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/config/diag"
 	"github.com/pharos-lb/pharos/cluster/config/vocab"
@@ -202,9 +203,11 @@ func (n *Node) refusals(c config.Config) diag.FieldErrors {
 }
 
 // PurgeCache implements host.Node.
-func (nodeAPI) PurgeCache(r *pharosv1.PurgeCacheRequest) (entries, bytes int64) {
+func (a nodeAPI) PurgeCache(r *pharosv1.PurgeCacheRequest) (entries, bytes int64) {
+	seen := scope.Of(r.GetOwner(), a.Running())
 	n, bytes := cache.Shared().Purge(cache.Purge{
 		Listener: r.GetListener(), Route: r.GetRoute(), Host: r.GetHost(), Path: r.GetPath(), Tags: r.GetTags(),
+		Among: func(of cache.Route) bool { return seen.HasRoute(of.Listener, of.Name) },
 	})
 	return int64(n), bytes
 }

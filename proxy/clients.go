@@ -8,8 +8,10 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 )
 
-// TopClients returns up to n clients that cause the most load now.
-func (p *Proxy) TopClients(n int) []tally.ClientRate { return p.clients.Top(clock.Now(), n) }
+// TopClients returns up to n clients that cause the most load now, for one owner or, if that is empty, for all.
+func (p *Proxy) TopClients(owner string, n int) []tally.ClientRate {
+	return p.clients.Top(clock.Now(), owner, n)
+}
 
 // Deny makes all listeners refuse the clients of these networks, and ends their connections. It
 // ends the denial of the networks in allowed.

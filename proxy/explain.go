@@ -38,7 +38,7 @@ func (p *Proxy) Explain(q explain.Request) (explain.Result, error) {
 }
 
 // Compare returns which requests of the last hour another configuration would send elsewhere. See [explain.Compare].
-func (p *Proxy) Compare(next Config) (moves []explain.Move, looked uint64, err error) {
+func (p *Proxy) Compare(next Config, owner string) (moves []explain.Move, looked uint64, err error) {
 	if !p.forwarders.running() {
 		return nil, 0, nil
 	}
@@ -49,11 +49,11 @@ func (p *Proxy) Compare(next Config) (moves []explain.Move, looked uint64, err e
 		for i := range c.Listeners {
 			l := &c.Listeners[i]
 			build := func() (*frontend.Frontend, []string, error) { return routingOf(*l, route.ByFacts) }
-			all = append(all, explain.Routing{Name: l.Name, Protocol: string(l.Protocol), Addresses: l.Addresses, Build: build})
+			all = append(all, explain.Routing{Name: l.Name, Owner: l.Owner, Protocol: string(l.Protocol), Addresses: l.Addresses, Build: build})
 		}
 		return all
 	}
-	return explain.Compare(p.opts.Node, p.forwarders.http.Sampled(clock.Now()), routings(present), routings(next))
+	return explain.Compare(p.opts.Node, owner, p.forwarders.http.Sampled(clock.Now()), routings(present), routings(next))
 }
 
 // Traps returns a function that reports whether a route with a ban would take a request, whose head is in HTTP/1.1. It looks only at

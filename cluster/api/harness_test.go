@@ -359,7 +359,9 @@ func (n *fakeNode) Undrain(context.Context, bool) error {
 	return nil
 }
 
-func (n *fakeNode) Clients() []*pharosv1.ClientLoad {
+func (n *fakeNode) Running() config.Config { return n.State().Snapshot.Config }
+
+func (n *fakeNode) Clients(string) []*pharosv1.ClientLoad {
 	return []*pharosv1.ClientLoad{{Client: "192.0.2.1", Requests: 10, Bytes: 1}, {Client: "192.0.2.2", Requests: 1, Bytes: 10}}
 }
 
@@ -371,7 +373,7 @@ func (n *fakeNode) ExplainPath(q inquiry.Request) *pharosv1.PathExplanation {
 	return &pharosv1.PathExplanation{Listener: "web", Client: q.From.String(), Target: string(q.Head)}
 }
 
-func (n *fakeNode) CompareRequests(c config.Config) (moves []*pharosv1.RequestMove, requests uint64, err error) {
+func (n *fakeNode) CompareRequests(c config.Config, _ string) (moves []*pharosv1.RequestMove, requests uint64, err error) {
 	for _, l := range c.Listeners {
 		moves = append(moves, &pharosv1.RequestMove{Method: "GET", Host: "example.com", Path: "/" + n.name, Requests: 2, After: &pharosv1.RequestDestination{Listener: l.Name}})
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/apierr"
 	"github.com/pharos-lb/pharos/cluster/api/calls"
 	"github.com/pharos-lb/pharos/cluster/api/peers"
+	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/scope"
 	"github.com/pharos-lb/pharos/cluster/security"
 )
 
@@ -38,7 +40,14 @@ func (s *Server) answer(ctx context.Context, call *calls.Call, request any, hand
 			ctx = s.BeginOnce(ctx, call.Method(), caughtUp)
 		}
 	}
-	return handle(ctx, request)
+	response, err := handle(ctx, request)
+	if waited, ok := response.(interface {
+		GetNodes() []*pharosv1.NodeApplied
+	}); ok {
+		from, _ := security.CallerOf(ctx)
+		scope.Of(from.Owner, s.accessService.Cluster.State().Snapshot.Config).Applied(waited.GetNodes())
+	}
+	return response, err
 }
 
 // admitStream does for streams what admit does for other calls.

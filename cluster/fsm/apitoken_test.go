@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/pharos-lb/pharos/cluster/config"
 )
 
 func apiToken(name string, life time.Duration) Command {
@@ -72,5 +74,36 @@ func TestEndedAPITokensAreDropped(t *testing.T) {
 	s, r := s.Apply(more)
 	if r.Err() != nil || len(s.APITokens) != 1 {
 		t.Errorf("%v, and %d tokens are left", r.Err(), len(s.APITokens))
+	}
+}
+
+func TestATokenWithAnOwnerLivesOnlyAsLongAsItsGrant(t *testing.T) {
+	scoped := apiToken("deploy", time.Hour)
+	scoped.ChangeAPIToken.Create.Owner = "shop"
+	grants := func(owners ...config.Owner) Command {
+		return Command{At: noon, ApplyConfig: &ApplyConfig{Config: config.Config{Owners: owners}}}
+	}
+	if _, result := New().Apply(scoped); !errors.Is(result.Err(), ErrInvalid) {
+		t.Errorf("without a grant: %v", result.Err())
+	}
+	s, _ := New().Apply(grants(config.Owner{Name: "shop"}))
+	// The previous release would take it for a token without limits.
+	if lacks, err := Lacks(Previous(), s, scoped); err != nil || len(lacks) == 0 {
+		t.Errorf("the previous release lacks %v, %v", lacks, err)
+	}
+	for _, step := range []struct {
+		command Command
+		revoked bool
+	}{
+		{scoped, false},
+		{apiToken("platform", time.Hour), false},
+		{grants(config.Owner{Name: "blog"}, config.Owner{Name: "shop"}), false},
+		{grants(config.Owner{Name: "blog"}), true},
+		{grants(config.Owner{Name: "shop"}), true},
+	} {
+		s, _ = s.Apply(step.command)
+		if got := s.APITokens["deploy"]; got.Owner != "shop" || got.Revoked != nil != step.revoked || s.APITokens["platform"].Revoked != nil {
+			t.Errorf("with the grants %v: %+v", s.Snapshot.Config.Owners, s.APITokens)
+		}
 	}
 }

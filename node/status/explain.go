@@ -9,6 +9,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/inquiry"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/scope"
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/node/plan"
 	"github.com/pharos-lb/pharos/proxy"
@@ -19,12 +20,12 @@ import (
 // ExplainPath implements host.Node.
 func (r *Reporter) ExplainPath(q inquiry.Request) *pharosv1.PathExplanation {
 	view := r.Reconciler.View()
-	out := explainPath(r.Proxy, q)
+	out, seen := explainPath(r.Proxy, q), scope.Of(q.Owner, view.Config)
 	if view.Failure != nil {
-		out.ApplyError = view.Failure.Error()
+		out.ApplyError = seen.Reason("", view.Failure.Error())
 	}
 	if out.GetListener() == "" {
-		if l := inKernelAt(view.Config, q.To); l != "" {
+		if l := inKernelAt(view.Config, q.To); l != "" && seen.Has("listener", l) {
 			out.Refusal = fmt.Sprintf("the kernel forwards listener %s, and this process does not see its connections: \"pharos get listener %s\" shows its pool", l, l)
 		}
 		return out
@@ -52,7 +53,7 @@ func inKernelAt(c config.Config, to netip.AddrPort) string {
 
 // explainPath asks a proxy what it would do with a request.
 func explainPath(p *proxy.Proxy, q inquiry.Request) *pharosv1.PathExplanation {
-	asked := explain.Request{Scheme: q.Scheme, To: q.To, From: q.From, Name: q.Name, Head: q.Head}
+	asked := explain.Request{Scheme: q.Scheme, To: q.To, From: q.From, Name: q.Name, Head: q.Head, Owner: q.Owner}
 	var e explain.Result
 	var err error
 	if q.To.Port() != 0 {
@@ -107,12 +108,12 @@ func explainPath(p *proxy.Proxy, q inquiry.Request) *pharosv1.PathExplanation {
 }
 
 // CompareRequests implements host.Node.
-func (r *Reporter) CompareRequests(c config.Config) (moves []*pharosv1.RequestMove, requests uint64, err error) {
-	return compareRequests(r.Proxy, c)
+func (r *Reporter) CompareRequests(c config.Config, owner string) (moves []*pharosv1.RequestMove, requests uint64, err error) {
+	return compareRequests(r.Proxy, c, owner)
 }
 
-func compareRequests(p *proxy.Proxy, c config.Config) (out []*pharosv1.RequestMove, requests uint64, err error) {
-	moves, requests, err := p.Compare(plan.ProxyConfig(config.Config{VIPs: c.VIPs, Listeners: c.Listeners}))
+func compareRequests(p *proxy.Proxy, c config.Config, owner string) (out []*pharosv1.RequestMove, requests uint64, err error) {
+	moves, requests, err := p.Compare(plan.ProxyConfig(config.Config{VIPs: c.VIPs, Listeners: c.Listeners}), owner)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -276,7 +276,7 @@ func TestWhichRequestsADocumentWouldSendElsewhere(t *testing.T) {
 	if err := e.Apply(t.Context(), present); err != nil { // with the addresses of the VIP, by which listeners are found
 		t.Fatal(err)
 	}
-	moves, looked, err := compareRequests(e.Proxy, next)
+	moves, looked, err := compareRequests(e.Proxy, next, "")
 	if err != nil || looked != 12 {
 		t.Errorf("%d requests were compared, want 12: %v", looked, err)
 	}

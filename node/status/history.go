@@ -13,6 +13,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/atomicfile"
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/node/nodefile"
 	"github.com/pharos-lb/pharos/node/reconcile"
 	"github.com/pharos-lb/pharos/node/status/timeseries"
@@ -70,15 +71,36 @@ func (h *History) readingsWith(ps proxy.Status, traffic proxy.Traffic) timeserie
 // Activity implements host.Node.
 func (h *History) Activity(request *pharosv1.ActivityRequest) *pharosv1.NodeActivityResponse {
 	status, traffic := h.Proxy.Summary, h.Proxy.TrafficSummary
-	switch activityKinds[request.GetKind()] {
-	case timeseries.Server:
-		status = h.Proxy.Status
-	case timeseries.Route:
-		traffic = h.Proxy.Traffic
-	default:
+	query := timeseries.Query{Wants: wanted(request), Owner: request.GetOwner(), Last: request.GetLast().AsDuration(), History: request.GetHistory()}
+	kind, self := activityKinds[request.GetKind()], timeseries.Key{Kind: timeseries.Node, Name: h.Self.Name}
+	if query.Owner != config.Platform && (kind == timeseries.Node || kind == timeseries.Listener) {
+		query.As = ownShare(h.Reconciler.View().Config.Index(), kind, self)
 	}
-	query := timeseries.Query{Wants: wanted(request), Last: request.GetLast().AsDuration(), History: request.GetHistory()}
-	return describeActivity(h.series().Ask(time.Now(), h.readingsWith(status(), traffic()), query))
+	switch {
+	case kind == timeseries.Server:
+		status = h.Proxy.Status
+	case kind == timeseries.Route || query.As != nil:
+		traffic = h.Proxy.Traffic
+	}
+	answer := h.series().Ask(time.Now(), h.readingsWith(status(), traffic()), query)
+	if len(answer.Activities) == 0 && query.Wants(self) { // The owner has no listener and no route yet.
+		answer.Activities = []timeseries.Activity{{Key: self}}
+	}
+	return describeActivity(answer)
+}
+
+// ownShare returns a Query.As for one owner. To it, a shared listener is the sum of its routes there, and the node is the
+// sum of these routes and its own listeners.
+func ownShare(index *config.Index, kind timeseries.Kind, node timeseries.Key) func(timeseries.Key) timeseries.Key {
+	return func(k timeseries.Key) timeseries.Key {
+		if l := index.Listener(k.Of); k.Kind == timeseries.Route && l != nil && l.Owner == config.Platform {
+			k = timeseries.Key{Kind: timeseries.Listener, Name: k.Of}
+		}
+		if k.Kind == timeseries.Listener && kind == timeseries.Node {
+			return node
+		}
+		return k
+	}
 }
 
 func describeActivity(answer timeseries.Answer) *pharosv1.NodeActivityResponse {

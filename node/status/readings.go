@@ -1,6 +1,8 @@
 package status
 
 import (
+	"cmp"
+
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/node/status/timeseries"
 	"github.com/pharos-lb/pharos/proxy"
@@ -16,8 +18,12 @@ const unrouted = "(none)"
 func readingsOf(node string, ps proxy.Status, traffic proxy.Traffic, c config.Config, kernel forward.Status) timeseries.Readings {
 	return func(yield func(*timeseries.Reading) bool) {
 		var one timeseries.Reading
+		index := c.Index()
 		tell := func(kind timeseries.Kind, of, name string, sample timeseries.Sample, now timeseries.Now) bool {
 			one = timeseries.Reading{Key: timeseries.Key{Kind: kind, Of: of, Name: name}, Sample: sample, Now: now}
+			if len(c.Owners) > 0 {
+				one.Owner = ownerOf(index, one.Key)
+			}
 			return yield(&one)
 		}
 		atListeners, atPools := flowsOf(c, kernel)
@@ -64,6 +70,19 @@ func readingsOf(node string, ps proxy.Status, traffic proxy.Traffic, c config.Co
 				return
 			}
 		}
+	}
+}
+
+func ownerOf(index *config.Index, k timeseries.Key) string {
+	switch k.Kind {
+	case timeseries.Listener:
+		return index.OwnerOf("listener", k.Name)
+	case timeseries.Route:
+		return cmp.Or(index.OwnerOf("listener", k.Of), index.OwnerOf("route", activityName(k)))
+	case timeseries.Pool, timeseries.Server:
+		return index.OwnerOf("pool", cmp.Or(k.Of, k.Name))
+	default:
+		return config.Platform
 	}
 }
 

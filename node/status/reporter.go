@@ -12,6 +12,7 @@ import (
 
 	"github.com/pharos-lb/pharos/bgp"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/lease/agent"
 	"github.com/pharos-lb/pharos/cluster/member"
 	"github.com/pharos-lb/pharos/cluster/security"
@@ -118,6 +119,9 @@ func (r *Reporter) statusWith(v *reconcile.View, traffic proxy.Status) *pharosv1
 	}
 	return out
 }
+
+// Running implements host.Node.
+func (r *Reporter) Running() config.Config { return r.Reconciler.View().Config }
 
 // Changes implements host.Node.
 func (r *Reporter) Changes() <-chan struct{} { return r.Reconciler.View().Replaced() }

@@ -42,9 +42,9 @@ func cachesOf(c config.Config, usage map[cache.Route]cache.Usage) []metrics.Cach
 const mostClients = 200
 
 // Clients implements host.Node.
-func (r *Reporter) Clients() []*pharosv1.ClientLoad {
+func (r *Reporter) Clients(owner string) []*pharosv1.ClientLoad {
 	var out []*pharosv1.ClientLoad
-	for _, c := range r.Proxy.TopClients(mostClients) {
+	for _, c := range r.Proxy.TopClients(owner, mostClients) {
 		name := c.Client.String()
 		if c.Client.IsSingleIP() {
 			name = c.Client.Addr().String()
@@ -59,9 +59,10 @@ const maxFindings = 500
 
 // WAFReport implements host.Node.
 func (*Reporter) WAFReport(r *pharosv1.WAFReportRequest) (out []*pharosv1.WAFFinding) {
+	foreign := func(owner string) bool { return r.GetOwner() != config.Platform && r.GetOwner() != owner }
 	if r.GetId() != "" {
 		e, known := waf.Shared().Event(r.GetId())
-		if !known {
+		if !known || foreign(e.Owner) {
 			return nil
 		}
 		for _, h := range e.Hits {
@@ -74,7 +75,7 @@ func (*Reporter) WAFReport(r *pharosv1.WAFReportRequest) (out []*pharosv1.WAFFin
 		}
 		return out
 	}
-	all := waf.Shared().Findings()
+	all := slices.DeleteFunc(waf.Shared().Findings(), func(f waf.Finding) bool { return foreign(f.Owner) })
 	slices.SortStableFunc(all, func(a, b waf.Finding) int { return cmp.Compare(b.Count, a.Count) })
 	for _, f := range all[:min(len(all), maxFindings)] {
 		out = append(out, finding(f))

@@ -27,18 +27,20 @@ type Destination struct {
 	Answer   string // This is the proxy's own answer, such as "301 https://example.com".
 	Host     string // The server gets this host.
 	Target   string // The server gets this request target.
+	owner    string // of the route, or else of the listener
 }
 
 // elsewhere reports whether a client would notice that its request goes to o, and not to d.
 func (d Destination) elsewhere(o Destination) bool {
-	d.Listener, d.Route = "", ""
-	o.Listener, o.Route = "", ""
+	d.Listener, d.Route, d.owner = "", "", ""
+	o.Listener, o.Route, o.owner = "", "", ""
 	return d != o
 }
 
 // Routing is a listener of a configuration that need not be the served one.
 type Routing struct {
 	Name, Protocol string
+	Owner          string
 	Addresses      []netip.AddrPort
 	// Build returns its frontend, with only what decides where requests go. There, each condition on a header or a cookie
 	// tests for a header of its own (see [route.ByFacts]). facts has the names of these headers.
@@ -47,27 +49,30 @@ type Routing struct {
 
 // Compare returns which requests another configuration would send elsewhere, and how many requests it
 // looked at. It simulates each request with the routes, redirects, responses and rewrites of both configurations.
-// Limits, users and the state of servers do not matter.
-func Compare(node string, requests []sampler.Request, present, next []Routing) (moves []Move, looked uint64, err error) {
+// Limits, users and the state of servers do not matter. With an owner, it looks only at the requests that this owner gets now.
+func Compare(node, owner string, requests []sampler.Request, present, next []Routing) (moves []Move, looked uint64, err error) {
 	before, after := simulation{node: node, of: present}, simulation{node: node, of: next}
 	for _, r := range requests {
 		i := slices.IndexFunc(present, func(l Routing) bool { return l.Name == r.Listener })
 		if i < 0 {
 			continue // the listener is gone already
 		}
-		looked += r.Count
 		vip := present[i].Addresses[0].Addr() // the record does not say which address the client connected to
 		was, _, err := before.destination(i, r, vip, false)
 		if err != nil {
 			return nil, 0, err
 		}
+		if !sees(owner, was.owner) {
+			continue
+		}
+		looked += r.Count
 		k := successor(present[i], next)
 		is, open, err := after.destination(k, r, vip, false)
 		if err != nil {
 			return nil, 0, err
 		}
 		if was.elsewhere(is) {
-			moves = append(moves, Move{r, was, is, false})
+			moves = append(moves, Move{r, was, is.seenBy(owner), false})
 		}
 		if open {
 			perhaps, _, err := after.destination(k, r, vip, true)
@@ -75,7 +80,7 @@ func Compare(node string, requests []sampler.Request, present, next []Routing) (
 				return nil, 0, err
 			}
 			if is.elsewhere(perhaps) && was.elsewhere(perhaps) {
-				moves = append(moves, Move{r, was, perhaps, true})
+				moves = append(moves, Move{r, was, perhaps.seenBy(owner), true})
 			}
 		}
 	}
@@ -114,7 +119,7 @@ func (s *simulation) destination(i int, r sampler.Request, vip netip.Addr, met b
 	}
 	l := s.of[i]
 	if !isHTTP(l.Protocol) {
-		return Destination{Listener: l.Name, Answer: "the listener speaks " + l.Protocol}, false, nil
+		return Destination{Listener: l.Name, Answer: "the listener speaks " + l.Protocol, owner: l.Owner}, false, nil
 	}
 	if s.set[i] == nil {
 		built, facts, err := l.Build()
@@ -138,9 +143,9 @@ func (s *simulation) destination(i int, r sampler.Request, vip netip.Addr, met b
 	}
 	head.WriteString("\r\n")
 	out := on.Simulate([]byte(head.String()), netip.AddrPortFrom(r.Client, 40000), vip)
-	to = Destination{Listener: l.Name, Host: out.Host, Target: out.Target}
+	to = Destination{Listener: l.Name, Host: out.Host, Target: out.Target, owner: l.Owner}
 	if out.Route >= 0 {
-		to.Route = on.frontend.Rules[out.Route].Name
+		to.Route, to.owner = on.frontend.Rules[out.Route].Name, on.frontend.Rules[out.Route].Owner
 	}
 	switch {
 	case out.Pool != "":

@@ -27,6 +27,7 @@ type Request struct {
 	From   netip.Addr     // the client
 	Name   string         // the host, as the client names it in its TLS handshake
 	Head   []byte         // by HTTP/1.1
+	Owner  string         // The result has only what this owner may see. Empty: everything.
 }
 
 // Result is what would become of a request at this node.
@@ -95,20 +96,23 @@ type port struct {
 
 // Explain says what would become of a request now. It sends nothing, and leaves no trace in limits, counters and logs.
 func (s *Snapshot) Explain(q Request) (Result, error) {
-	all := s.portsFor(q)
-	if len(all) == 0 {
-		return Result{}, s.noListenerAt(q.To)
-	}
+	var all []port
 	var chosen Result
-	for i, one := range all {
-		e := s.explainAt(one, q)
+	for _, one := range s.portsFor(q) {
+		e, visible := s.confine(s.explainAt(one, q), one.Listener, q.Owner)
+		if !visible {
+			continue
+		}
 		// Of several listeners, the client probably means the one that has a route for the request.
-		if i == 0 || chosen.Route == "" && e.Route != "" {
+		if all = append(all, one); len(all) == 1 || chosen.Route == "" && e.Route != "" {
 			chosen = e
 		}
 	}
+	if len(all) == 0 {
+		return Result{}, s.noListenerAt(q.To, q.Owner)
+	}
 	for _, one := range all {
-		if one.Name != chosen.Listener {
+		if one.Name != chosen.Listener && one.usedBy(q.Owner) {
 			chosen.Beside = append(chosen.Beside, fmt.Sprintf("%s (%s)", one.Name, one.at))
 		}
 	}
@@ -142,10 +146,15 @@ func (s *Snapshot) portsFor(q Request) []port {
 func isHTTP(protocol string) bool { return protocol == "http" || protocol == "https" }
 
 // noListenerAt reports that no listener has the address, and lists the addresses that do have one.
-func (s *Snapshot) noListenerAt(to netip.AddrPort) error {
+func (s *Snapshot) noListenerAt(to netip.AddrPort, owner string) error {
 	var have []string
 	for _, l := range s.Listeners {
-		have = append(have, fmt.Sprintf("%s (%s)", l.Name, l.Addresses[0]))
+		if l.usedBy(owner) {
+			have = append(have, fmt.Sprintf("%s (%s)", l.Name, l.Addresses[0]))
+		}
+	}
+	if len(have) == 0 && owner != "" {
+		return fmt.Errorf("this node has no listener and no route of owner %s now", owner)
 	}
 	if len(have) == 0 {
 		return errors.New("this node has no listeners now")
@@ -235,7 +244,7 @@ func (s *Snapshot) explainAt(at port, q Request) Result {
 		return e
 	}
 	e.Steps = describeSteps(e.Request.Passed)
-	explainRoute(&e, served, simulator)
+	explainRoute(&e, served, simulator, q.Owner)
 	e.Notes = append(e.Notes, unknownValues(served.Rules)...)
 	if i := e.Request.Route; i >= 0 && e.Request.Pool != "" {
 		e.Notes = append(e.Notes, otherPools(&served.Rules[i])...)
@@ -330,10 +339,13 @@ const mostRoutes = 200
 const ownersOrder = "the platform's routes that name the host come first, then the owner's, then the platform's others"
 
 // explainRoute adds the routes, and where the chosen one sends the request.
-func explainRoute(e *Result, at *frontend.Frontend, r *l7.Simulator) {
+func explainRoute(e *Result, at *frontend.Frontend, r *l7.Simulator, owner string) {
 	chosen := e.Request.Route
 	for i := range at.Rules {
 		rule := &at.Rules[i]
+		if !sees(owner, rule.Owner) {
+			continue
+		}
 		if i == chosen {
 			e.Route = rule.Name
 			e.Routes = append(e.Routes, Route{Name: rule.Name, Taken: true})
@@ -362,6 +374,8 @@ func explainRoute(e *Result, at *frontend.Frontend, r *l7.Simulator) {
 			why = "both match, and " + at.Rules[chosen].Name + " wins: " + ownersOrder
 		case chosen < 0:
 			why = "it matches, but a server could interpret the path as that of another route"
+		case !sees(owner, at.Rules[chosen].Owner):
+			why = "it matches, but another route comes first"
 		default:
 			why = "both match, and " + at.Rules[chosen].Name + " comes first"
 		}

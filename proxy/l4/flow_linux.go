@@ -70,10 +70,10 @@ func (p *packets) begin(key flowKey) *flow {
 	}
 	f := &flow{key: key, l: l, frontend: at, client: key.client.addrPort(), pool: at.Pool, fd: -1, began: p.now, active: p.now, looked: p.clock, vetted: p.clock}
 	l.Accepted.Add(1)
-	l.Clients.Note(p.loop.number, f.client.Addr(), p.clock, tally.Load{Connections: 1})
+	l.Clients.Note(p.loop.number, l.Frontend().Owner, f.client.Addr(), p.clock, tally.Load{Connections: 1})
 	if !p.admit(f) {
 		l.Failed.Add(1)
-		l.Clients.Note(p.loop.number, f.client.Addr(), p.clock, tally.Load{Refusals: 1})
+		l.Clients.Note(p.loop.number, l.Frontend().Owner, f.client.Addr(), p.clock, tally.Load{Refusals: 1})
 		l.Requests.Add(1)
 		return nil
 	}
@@ -383,7 +383,7 @@ func (p *packets) end(f *flow, why reason) {
 	f.l.Ended.Add(why.String())
 	f.l.Traffic.Stream(p.loop.number, lasted, f.bytesIn, f.bytesOut)
 	f.pool.Traffic.Stream(p.loop.number, lasted, f.bytesIn, f.bytesOut)
-	f.l.Clients.Note(p.loop.number, f.client.Addr(), p.clock, tally.Load{Bytes: uint64(f.bytesIn + f.bytesOut)})
+	f.l.Clients.Note(p.loop.number, f.l.Frontend().Owner, f.client.Addr(), p.clock, tally.Load{Bytes: uint64(f.bytesIn + f.bytesOut)})
 	f.l.Open.Add(-1)
 	p.record(f, why)
 	if p.d.open.Add(-1) == 0 {

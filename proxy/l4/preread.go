@@ -76,7 +76,7 @@ const errNoHeader proxyproto.Error = "no PROXY protocol header"
 
 // introduced continues after the client's address is known.
 func (r *relay) introduced() {
-	r.l.Clients.Note(r.crew.number, r.source.Addr(), r.crew.loop.Now(), tally.Load{Connections: 1})
+	r.l.Clients.Note(r.crew.number, r.l.Frontend().Owner, r.source.Addr(), r.crew.loop.Now(), tally.Load{Connections: 1})
 	if f := r.frontend.Sources; r.l.Denied.Has(r.source.Addr()) || r.frontend.Bypasses(r.client.conn.Peer().Addr()) || f != nil && !f.Admits(r.source.Addr()) {
 		r.l.Refused.Add(1)
 		r.cut(notAllowed)

@@ -210,7 +210,7 @@ func TestClientLimits(t *testing.T) {
 			if len(lines) != 1 || lines[0]["why"] != row.why || lines[0]["client"] != realClient.String() || lines[0]["proxied_by"] != "203.0.113.7" {
 				t.Errorf("logged %v, want one line that says %s", lines, row.why)
 			}
-			for _, c := range b.l.Clients.Top(b.loop.Now(), 2) {
+			for _, c := range b.l.Clients.Top(b.loop.Now(), "", 2) {
 				if refused := c.Refusals > 0; refused != c.Client.Contains(realClient.Addr()) {
 					t.Errorf("client %s counts as refused: %t", c.Client, refused)
 				}

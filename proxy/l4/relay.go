@@ -313,7 +313,7 @@ func (r *relay) end(why reason) {
 	if why == notAllowed || why == clientConnections || why == clientRate || why == acceptRate {
 		load.Refusals = 1
 	}
-	r.l.Clients.Note(r.crew.number, r.source.Addr(), r.crew.loop.Now(), load)
+	r.l.Clients.Note(r.crew.number, r.l.Frontend().Owner, r.source.Addr(), r.crew.loop.Now(), load)
 	r.record(why)
 	r.said = nil
 	r.crew.forget(r)

@@ -61,7 +61,7 @@ func (ac *accounting) countClient(why *step.Reason) {
 	if why != nil && x.answer.status/100 == 4 {
 		l.Refusals = 1
 	}
-	x.l.Clients.Note(x.w.number, x.request.client, x.w.loop.Now(), l)
+	x.l.Clients.Note(x.w.number, x.owner(), x.request.client, x.w.loop.Now(), l)
 }
 
 // countForTrial counts the request for a configuration on trial. A request without a route counts as an error, since
@@ -129,7 +129,7 @@ func (w *worker) refused(l *listener.Listener, peer netip.AddrPort, status int, 
 	l.Failed.Add(1)
 	l.Ended.Add(reason.OfStatus(status).Word)
 	l.Unrouted.Request(w.number, &meter.Request{Status: status, First: meter.Unknown, Total: meter.Unknown})
-	l.Clients.Note(w.number, peer.Addr(), w.loop.Now(), tally.Load{Requests: 1, Refusals: 1})
+	l.Clients.Note(w.number, l.Frontend().Owner, peer.Addr(), w.loop.Now(), tally.Load{Requests: 1, Refusals: 1})
 	w.recordRefused(l, peer, status, detail, protocol)
 }
 

@@ -174,7 +174,7 @@ func (w *worker) admit(l *listener.Listener, conn loop.Conn) *session {
 	}
 	l.Open.Add(1)
 	l.Accepted.Inc(w.number)
-	l.Clients.Note(w.number, s.peer().Addr(), s.active, tally.Load{Connections: 1})
+	l.Clients.Note(w.number, l.Frontend().Owner, s.peer().Addr(), s.active, tally.Load{Connections: 1})
 	w.loop.Arm(&s.timer, l.Frontend().HTTP.Header)
 	return s
 }

@@ -21,9 +21,12 @@ import { clock } from "./words.js";
 // A view has a title, the sources of the model that it needs, sources and settings of its own, and show.
 const views = { "": overview, servers, traffic, logs, connections, history, drills: drill, pool, vip, node, router, listener };
 const tabs = ["", "servers", "traffic", "logs", "connections", "history", "drills"];
+// An owner's token may use neither these views nor these sources.
+const platformViews = ["drills", "vip", "router"], platformSources = ["routing", "sessions", "faults"];
 const roles = ["view", "operate", "admin"];
 
 const element = (id) => document.getElementById(id);
+const nameOf = ({ name, role, owner }) => `${name} (${role}${owner ? ` for ${owner}` : ""})`;
 
 let user = null;
 let known = {}; // the model, and the answers that it was made from
@@ -36,9 +39,11 @@ const feed = new Feed(({ source, error }) => {
   redraw();
 });
 
+const offered = (view) => Object.hasOwn(views, view) && !(user?.owner && platformViews.includes(view));
+
 function opened() {
   const { kind, name } = place();
-  const tab = Object.hasOwn(views, kind) ? kind : "";
+  const tab = offered(kind) ? kind : "";
   return { tab, name, view: views[tab], settings: settingsOf(views[tab]) };
 }
 
@@ -46,6 +51,7 @@ function opened() {
 function subscribe() {
   const at = opened(), version = feed.answers.status?.version;
   const wanted = { members: heartbeat, ...Object.fromEntries(at.view.needs.map((n) => [n, sources[n]])), ...at.view.sources?.(at) };
+  if (user?.owner) for (const name of platformSources) delete wanted[name];
   if (wanted.config && version === undefined) delete wanted.config;
   else if (wanted.config) wanted.config = { ...wanted.config, version };
   feed.want(wanted);
@@ -59,14 +65,14 @@ function show() {
   document.title = `${fresh.silent ? "No answer – " : ""}${title} – Pharos`;
   draw(element("top"),
     h("a", { class: "brand", href: "#/" }, h("img", { src: "icon.svg", alt: "", width: 24, height: 24 }), "Pharos"),
-    h("nav", { "aria-label": "Views" }, tabs.map((t) => h("a", { href: `#/${t}`, "aria-current": t === tab && "page" }, views[t].title))),
-    h("div", { class: "user" }, h("span", null, `${user.name} (${user.role}) at ${user.node}`), user.by === "token" && h("button", { onclick: leave }, "Log out")));
+    h("nav", { "aria-label": "Views" }, tabs.filter(offered).map((t) => h("a", { href: `#/${t}`, "aria-current": t === tab && "page" }, views[t].title))),
+    h("div", { class: "user" }, h("span", null, `${nameOf(user)} at ${user.node}`), user.by === "token" && h("button", { onclick: leave }, "Log out")));
   draw(element("freshness"), warnings(fresh));
   if (known.data !== data) known = { data, model: model(data) };
   // Without these answers, a view would say that nothing is there.
   const ready = ["members", ...view.needs.filter((n) => n === "status" || n === "config")].every((n) => data[n]);
   const app = {
-    name, settings, data, fresh, model: known.model,
+    name, settings, data, fresh, model: known.model, owner: user.owner,
     may: (role) => roles.indexOf(user.role) >= roles.indexOf(role),
     set(setting, value) { setSetting(setting, value); subscribe(); show(); },
     refresh: () => feed.refresh(),
@@ -105,7 +111,7 @@ async function enter(reason) {
   forgetQuestions();
   for (const id of ["top", "freshness"]) draw(element(id));
   user = await identify(reason);
-  if (reason?.code === "other_user") notify("part", `You are now ${user.name} (${user.role}), and no longer ${before.name}, because of a login in another tab.`);
+  if (reason?.code === "other_user") notify("part", `You are now ${nameOf(user)}, and no longer ${before.name}, because of a login in another tab.`);
   open();
 }
 

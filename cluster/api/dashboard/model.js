@@ -35,7 +35,10 @@ export function model(raw) {
   const routing = byNode(raw.routing).map((n) => ({ ...n, announcements: Map.groupBy(n.silence ? [] : announcements(n), (a) => a.vip) }));
   const vips = (config.vips ?? []).map((v) => vipOf(v, config, routing, names));
   for (const vip of vips) for (const name of vip.pools) pools.get(name)?.vips.push(vip.name);
-  return { status, config, nodes, sessions, routers: routersOf(sessions), vips, pools: [...pools.values()] };
+  // An owner's configuration has no VIPs, and a shared listener in it has no port.
+  const listeners = status.owner && (config.listeners ?? []).map((l) => ({ ...l, state: "", pools: [...new Set(poolsBehind(l))] }));
+  for (const name of (listeners || vips).flatMap((entry) => entry.pools)) if (pools.has(name)) pools.get(name).used = true;
+  return { status, config, nodes, sessions, routers: routersOf(sessions), vips, listeners, pools: [...pools.values()] };
 }
 
 // nodeOf joins a member's heartbeat with what it has said when it was asked.

@@ -48,7 +48,7 @@ function news(m, errors, faults, fresh) {
     if (n > 0) tell("bad", `${p.name} had ${rate(n)} errors/s in the last minute.`, link("pool", p.name), logLink({ status: "error", pool: p.name, last: "5m" }));
     const failing = p.servers.filter((s) => s.state === "bad" || s.state === "part");
     if (failing.length > 0) tell(p.usable === 0 ? "bad" : "part", `${p.name}: ${list(failing.map((s) => s.name))} ${failing.length === 1 ? "is" : "are"} not healthy.`, link("pool", p.name));
-    else if (p.state === "bad" && p.vips.length > 0) tell("bad", `${p.name} has no usable server.`, link("pool", p.name));
+    else if (p.state === "bad" && p.used) tell("bad", `${p.name} has no usable server.`, link("pool", p.name));
   }
   for (const r of m.routers) if (r.state !== "ok") tell("part", `${r.name}: ${r.word}.`, link("router", r.name));
   for (const n of m.nodes) {
@@ -61,7 +61,7 @@ function news(m, errors, faults, fresh) {
   }
   if (found.length === 0) {
     return h("p", { key: "news", class: "news" }, fresh.complete ? mark("ok", "All is well.") : mark("part", "The state is not fully known."), " ",
-      h("span", { class: "dim" }, `${many(m.nodes.length, "node")}, ${many(m.vips.length, "VIP")}, ${many(m.pools.length, "pool")}, version ${m.status.version}`));
+      h("span", { class: "dim" }, `${many(m.nodes.length, "node")}, ${m.listeners ? many(m.listeners.length, "listener") : many(m.vips.length, "VIP")}, ${many(m.pools.length, "pool")}, version ${m.status.version}`));
   }
   const order = { bad: 0, part: 1, away: 2 };
   found.sort((a, b) => order[a.state] - order[b.state]);

@@ -15,12 +15,13 @@ export function picture(m, wanted, errors) {
   // What belongs to a thing that was found is shown as well.
   const vips = m.vips.filter((v) => vipHas(v) || match && v.pools.some((name) => m.pools.some((p) => p.name === name && poolHas(p))));
   const pools = m.pools.filter((p) => poolHas(p) || match && p.vips.some((name) => m.vips.some((v) => v.name === name && vipHas(v))));
+  const listeners = m.listeners && m.listeners.filter((l) => has(l.name) || pools.some((p) => l.pools.includes(p.name)));
 
   const hot = pools.map((p) => (errors.get(p.name) > 0 ? { ...p, card: "bad", errors: errors.get(p.name) } : p));
   const columns = [
     column("Routers", "router", m.routers, routerCard),
     column("Nodes", "node", m.nodes, nodeCard),
-    column("VIPs", "vip", vips, vipCard),
+    listeners ? column("Listeners", "listener", listeners, listenerCard) : column("VIPs", "vip", vips, vipCard),
     column("Pools", "pool", hot, poolCard),
   ];
   const at = (kind, name) => columns.find((c) => c.kind === kind).ids.get(name);
@@ -33,6 +34,7 @@ export function picture(m, wanted, errors) {
     for (const n of v.nodes) if (n.state !== "away") join(at("node", n.node), at("vip", v.name), n.state);
     for (const pool of v.pools) join(at("vip", v.name), at("pool", pool), m.pools.find((p) => p.name === pool)?.state);
   }
+  for (const l of listeners || []) for (const pool of l.pools) join(at("listener", l.name), at("pool", pool), m.pools.find((p) => p.name === pool)?.state);
   return h("div", { key: "picture", class: m.routers.length > 0 ? "picture" : "picture routerless", "data-lines": JSON.stringify([...lines]) },
     h("svg", { key: "lines", class: "lines", "aria-hidden": "true" }),
     columns.map((c) => (c.kind !== "router" || m.routers.length > 0) && c.content));
@@ -82,6 +84,8 @@ function vipCard(v) {
     [...why].map(([text, nodes]) => h("span", { class: "why" }, `${list(nodes)}: ${text}`)),
   ];
 }
+
+const listenerCard = (l) => [h("b", null, l.name), h("span", { class: "dim" }, l.port ? `${l.protocol}, port ${l.port}` : "shared")];
 
 const squares = 40;
 

@@ -81,7 +81,7 @@ export const node = {
 // drainButton offers to drain a node, or to bring it back. The API does so for the asked node alone.
 function drainButton(app, n) {
   if (!n.alive) return h("p", null, "No heartbeats arrive from it. If only those are lost, it may still serve clients.");
-  if (n.leaving || !app.may("operate")) return null;
+  if (n.leaving || app.owner || !app.may("operate")) return null;
   if (!n.own) return h("p", null, `Only ${n.name} itself can drain ${n.name}: `, h("a", { href: `https://${n.control_address}/ui/${link("node", n.name)}` }, "open its own dashboard"), ".");
   return h("p", null, n.draining ? h("button", { onclick: () => undrain(app, n) }, "Bring it back") : h("button", { onclick: () => drain(app, n) }, "Drain it"));
 }

@@ -18,7 +18,7 @@ type observation struct {
 	objects map[object]condition
 }
 
-type object struct{ kind, name string }
+type object struct{ kind, name, owner string }
 
 type condition struct{ state, reason string }
 
@@ -34,16 +34,17 @@ func (s *Service) observe(ctx context.Context) observation {
 		case m.GetReady():
 			c.state = "ready"
 		}
-		v.objects[object{eventMember, m.GetName()}] = c
+		v.objects[object{kind: eventMember, name: m.GetName()}] = c
 	}
-	node := s.Node.Status(ctx)
+	node, index := s.Node.Status(ctx), s.Node.Running().Index()
 	for _, pool := range node.GetPools() {
+		owner := index.OwnerOf("pool", pool.GetName())
 		for _, server := range pool.GetServers() {
-			v.objects[object{eventServer, fsm.ServerName(pool.GetName(), server.GetName())}] = condition{server.GetState(), server.GetLastReason()}
+			v.objects[object{eventServer, fsm.ServerName(pool.GetName(), server.GetName()), owner}] = condition{server.GetState(), server.GetLastReason()}
 		}
 	}
 	for _, vip := range node.GetVips() {
-		v.objects[object{eventVIP, vip.GetName()}] = vipCondition(vip)
+		v.objects[object{kind: eventVIP, name: vip.GetName()}] = vipCondition(vip)
 	}
 	return v
 }
@@ -73,7 +74,7 @@ func (s *Service) between(before, now observation) []*pharosv1.Event {
 	add := func(t object, was, is condition) {
 		if was.state != is.state {
 			seen = append(seen, &pharosv1.Event{
-				Time: timestamppb.Now(), Kind: t.kind, Name: t.name, Before: was.state, State: is.state, Reason: is.reason,
+				Time: timestamppb.Now(), Kind: t.kind, Name: t.name, Owner: t.owner, Before: was.state, State: is.state, Reason: is.reason,
 				Node: s.Identity.Name(), Version: now.state.Snapshot.Version, Revision: now.state.Revision,
 			})
 		}
@@ -100,7 +101,7 @@ func committedSince(state fsm.State, revision, version uint64) []*pharosv1.Event
 		if r.Revision <= revision {
 			continue
 		}
-		e := &pharosv1.Event{Time: timestamppb.New(r.At), Kind: eventConfig, Version: r.Version, Revision: r.Revision, By: r.By, Comment: r.Comment}
+		e := &pharosv1.Event{Time: timestamppb.New(r.At), Kind: eventConfig, Version: r.Version, Revision: r.Revision, By: r.By, Comment: r.Comment, Owner: r.Owner}
 		if r.Servers != nil {
 			e.Kind = eventOperation
 		}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/pharos-lb/pharos/cluster/api/access"
 	"github.com/pharos-lb/pharos/cluster/api/history"
@@ -19,7 +20,9 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/listing"
 	"github.com/pharos-lb/pharos/cluster/api/peers"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/scope"
 	"github.com/pharos-lb/pharos/cluster/api/transport"
+	"github.com/pharos-lb/pharos/cluster/config"
 )
 
 // Service implements Watch.
@@ -58,6 +61,7 @@ type watchers struct {
 
 // watcher has the events that wait for one caller.
 type watcher struct {
+	owner string        // The caller wants only what this owner may see, or everything if it is empty.
 	kinds []string      // The caller wants these kinds, or all if there are none.
 	news  chan struct{} // It has a value if next should be called.
 
@@ -67,8 +71,8 @@ type watcher struct {
 }
 
 // subscribe adds a caller.
-func (s *Service) subscribe(kinds []string) *watcher {
-	w := &watcher{kinds: kinds, news: make(chan struct{}, 1)}
+func (s *Service) subscribe(request *pharosv1.WatchRequest) *watcher {
+	w := &watcher{owner: request.GetOwner(), kinds: request.GetKinds(), news: make(chan struct{}, 1)}
 	all := &s.watchers
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -116,7 +120,9 @@ func (s *Service) followChanges(ctx context.Context, changes <-chan struct{}, be
 }
 
 func (w *watcher) wants(e *pharosv1.Event) bool {
-	return len(w.kinds) == 0 || slices.Contains(w.kinds, e.GetKind())
+	// Members and VIPs serve all owners. Without a history, an event does not say whose change it is, or anything else.
+	common := e.GetKind() == eventMember || e.GetKind() == eventVIP || e.GetKind() == eventConfig && e.GetBy()+e.GetComment()+e.GetOwner() == ""
+	return (len(w.kinds) == 0 || slices.Contains(w.kinds, e.GetKind())) && (w.owner == config.Platform || w.owner == e.GetOwner() || common)
 }
 
 // take keeps all events of one change, however many they are, unless the caller is too far behind.
@@ -179,7 +185,7 @@ func (s *Service) Watch(request *pharosv1.WatchRequest, stream grpc.ServerStream
 	if after := request.AfterRevision; after != nil && !history.Reaches(state, *after) {
 		return status.Errorf(codes.OutOfRange, "the history does not reach back to revision %d: read the current state, and watch without after_revision", *after)
 	}
-	w := s.subscribe(request.GetKinds())
+	w := s.subscribe(request)
 	defer s.unsubscribe(w)
 	revision, version := *cmp.Or(request.AfterRevision, &state.Revision), state.Snapshot.Version
 	state = s.Cluster.State()
@@ -193,6 +199,14 @@ func (s *Service) Watch(request *pharosv1.WatchRequest, stream grpc.ServerStream
 		}
 		if e == nil || !w.wants(e) {
 			return nil // Such a change still ends the call of one who has lost access.
+		}
+		if e.GetKind() == eventVIP && w.owner != config.Platform {
+			seen := scope.Of(w.owner, s.Node.Running())
+			if !seen.VIPs()(e.GetName()) {
+				return nil
+			}
+			e = proto.CloneOf(e) // All callers share it.
+			e.Reason = seen.Reason(e.GetState(), e.GetReason())
 		}
 		return stream.Send(e)
 	}

@@ -71,6 +71,8 @@ type Node interface {
 	// BriefStatus returns the status without pools, listeners, sessions and certificates. It is cheap even with
 	// thousands of servers.
 	BriefStatus(ctx context.Context) *pharosv1.NodeStatusResponse
+	// Running returns the configuration that the node runs, which says who owns the objects that it reports.
+	Running() config.Config
 	// Certificates returns the certificates of Status, and builds none of the rest.
 	Certificates() []*pharosv1.CertificateStatus
 	// Trial returns what the node says of itself in the trial with this id.
@@ -93,8 +95,8 @@ type Node interface {
 	Changes() <-chan struct{}
 	// Caches returns what the caches of the node's routes have.
 	Caches() []*pharosv1.CacheStatus
-	// Clients returns who causes the most load on the node now.
-	Clients() []*pharosv1.ClientLoad
+	// Clients returns who causes the most load on the node now: for one owner or, if that is empty, for all.
+	Clients(owner string) []*pharosv1.ClientLoad
 	// Activity returns what the node has done recently.
 	Activity(request *pharosv1.ActivityRequest) *pharosv1.NodeActivityResponse
 	// Logs searches the node's recent requests. It leaves out the node's name, and the messages of gaps.
@@ -103,7 +105,8 @@ type Node interface {
 	ExplainPath(inquiry.Request) *pharosv1.PathExplanation
 	// CompareRequests returns which requests of the last hour the listeners of a configuration would
 	// send elsewhere, and how many there were. Only the VIPs and listeners of the configuration count.
-	CompareRequests(config.Config) (moves []*pharosv1.RequestMove, requests uint64, err error)
+	// With an owner, only the requests that it gets count.
+	CompareRequests(c config.Config, owner string) (moves []*pharosv1.RequestMove, requests uint64, err error)
 	// WAFReport returns what the node's web application firewall has found.
 	WAFReport(request *pharosv1.WAFReportRequest) []*pharosv1.WAFFinding
 	// PurgeCache removes responses from the node's caches, and returns how many there were, and

@@ -27,8 +27,9 @@ type Request struct {
 	From   netip.Addr
 	// To is what the client connects to. The zero address stands for any. Port 0 stands for 443, or for 80 if no
 	// listener has that.
-	To   netip.AddrPort
-	Head []byte // This is the head of the request in HTTP/1.1 format.
+	To    netip.AddrPort
+	Head  []byte // This is the head of the request in HTTP/1.1 format.
+	Owner string // The answer has only what this owner may see. Empty: everything.
 }
 
 // nobody is a client that does not exist (RFC 5737).
@@ -40,6 +41,7 @@ func Parse(r *pharosv1.ExplainPathRequest) (Request, error) {
 	if err != nil {
 		return Request{}, status.Error(codes.InvalidArgument, err.Error())
 	}
+	q.Owner = r.GetOwner()
 	return q, nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/listing"
 	"github.com/pharos-lb/pharos/cluster/api/peers"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/scope"
 	"github.com/pharos-lb/pharos/cluster/config"
 )
 
@@ -29,7 +30,7 @@ func (s *Service) Activity(ctx context.Context, request *pharosv1.ActivityReques
 	// A whole step is always included: the one that is open may have only just started.
 	last := durationpb.New(cmp.Or(request.GetLast().AsDuration(), activity.Step))
 	ask := func(names []string, history bool) (*pharosv1.ActivityResponse, error) {
-		narrow := &pharosv1.ActivityRequest{Node: request.GetNode(), Kind: request.GetKind(), Names: names, Last: last, History: history}
+		narrow := &pharosv1.ActivityRequest{Node: request.GetNode(), Kind: request.GetKind(), Names: names, Last: last, History: history, Owner: request.GetOwner()}
 		sums := activity.NewSums(narrow)
 		missing, err := peers.AskNodes(ctx, s.peers, narrow, s.NodeActivity, pharosv1.PeerClient.NodeActivity, sums.Add)
 		if err != nil {
@@ -72,7 +73,7 @@ func (s *Service) NodeActivity(_ context.Context, request *pharosv1.ActivityRequ
 // kind.
 func (s *Service) knownActivity(r *pharosv1.ActivityRequest) error {
 	state := s.Cluster.State()
-	c := state.Snapshot.Config
+	c := scope.Of(r.GetOwner(), state.Snapshot.Config).Config()
 	var names []string
 	switch r.GetKind() {
 	case "node":

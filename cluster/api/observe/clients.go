@@ -53,8 +53,8 @@ func (s *Service) TopClients(ctx context.Context, request *pharosv1.TopClientsRe
 }
 
 // NodeClients implements pharosv1.PeerServer.
-func (s *Service) NodeClients(context.Context, *pharosv1.TopClientsRequest) (*pharosv1.NodeClientsResponse, error) {
-	return &pharosv1.NodeClientsResponse{Clients: s.Node.Clients()}, nil
+func (s *Service) NodeClients(_ context.Context, request *pharosv1.TopClientsRequest) (*pharosv1.NodeClientsResponse, error) {
+	return &pharosv1.NodeClientsResponse{Clients: s.Node.Clients(request.GetOwner())}, nil
 }
 
 // WAFReport implements pharosv1.ControlServer.

@@ -17,6 +17,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/api/prepare"
 	"github.com/pharos-lb/pharos/cluster/api/redact"
+	"github.com/pharos-lb/pharos/cluster/api/scope"
 	"github.com/pharos-lb/pharos/cluster/api/view"
 	"github.com/pharos-lb/pharos/cluster/config"
 )
@@ -39,13 +40,21 @@ func New(h host.Host, redactor *redact.Redactor, peers *peers.Group, preparer *p
 }
 
 // Status implements pharosv1.ControlServer.
-func (s *Service) Status(ctx context.Context, _ *pharosv1.StatusRequest) (*pharosv1.StatusResponse, error) {
+func (s *Service) Status(ctx context.Context, request *pharosv1.StatusRequest) (*pharosv1.StatusResponse, error) {
 	leader, _ := s.Cluster.Leader()
-	return &pharosv1.StatusResponse{
-		Node: s.statuses.WithClusterWarnings(s.Node.Status(ctx)), Members: s.peers.Describe(), Leader: leader, Version: s.Cluster.State().Snapshot.Version,
-		Trial: view.RunningTrial(s.Cluster.State()), Registry: view.Registry(s.Cluster.State()),
-	}, nil
+	state, seen := s.Cluster.State(), s.scope(request.GetOwner())
+	response := &pharosv1.StatusResponse{
+		Node: seen.Status(s.statuses.WithClusterWarnings(s.Node.Status(ctx))), Members: seen.Members(s.peers.Describe()),
+		Leader: leader, Version: state.Snapshot.Version, Owner: request.GetOwner(),
+	}
+	if seen.All() {
+		response.Trial, response.Registry = view.RunningTrial(state), view.Registry(state)
+	}
+	return response, nil
 }
+
+// scope returns what an owner may see of this node's reports.
+func (s *Service) scope(owner string) scope.Scope { return scope.Of(owner, s.Node.Running()) }
 
 // Members implements pharosv1.ControlServer.
 func (s *Service) Members(ctx context.Context, request *pharosv1.MembersRequest) (*pharosv1.MembersResponse, error) {
@@ -53,7 +62,7 @@ func (s *Service) Members(ctx context.Context, request *pharosv1.MembersRequest)
 	if request.GetProblems() {
 		s.addProblems(ctx, members)
 	}
-	return &pharosv1.MembersResponse{Members: members}, nil
+	return &pharosv1.MembersResponse{Members: s.scope(request.GetOwner()).Members(members)}, nil
 }
 
 // Explain implements pharosv1.ControlServer.
@@ -101,6 +110,6 @@ func listenersOf(vip string, c config.Config, all []*pharosv1.ListenerStatus) []
 }
 
 // ListCertificates implements pharosv1.ControlServer.
-func (s *Service) ListCertificates(context.Context, *pharosv1.ListCertificatesRequest) (*pharosv1.ListCertificatesResponse, error) {
-	return &pharosv1.ListCertificatesResponse{Certificates: s.Node.Certificates()}, nil
+func (s *Service) ListCertificates(_ context.Context, request *pharosv1.ListCertificatesRequest) (*pharosv1.ListCertificatesResponse, error) {
+	return &pharosv1.ListCertificatesResponse{Certificates: scope.Keep(s.scope(request.GetOwner()), "certificate", s.Node.Certificates())}, nil
 }

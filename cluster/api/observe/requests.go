@@ -65,7 +65,7 @@ func (s *Service) CompareRequests(ctx context.Context, request *pharosv1.Compare
 		return nil, err
 	}
 	response := &pharosv1.CompareRequestsResponse{}
-	response.Unasked, err = peers.AskNodes(ctx, s.peers, &pharosv1.NodeRequestsRequest{Node: request.GetNode(), ConfigJson: part}, s.NodeRequests, pharosv1.PeerClient.NodeRequests, func(_ string, answer *pharosv1.NodeRequestsResponse) {
+	response.Unasked, err = peers.AskNodes(ctx, s.peers, &pharosv1.NodeRequestsRequest{Node: request.GetNode(), ConfigJson: part, Owner: request.GetOwner()}, s.NodeRequests, pharosv1.PeerClient.NodeRequests, func(_ string, answer *pharosv1.NodeRequestsResponse) {
 		response.Moves = append(response.Moves, answer.GetMoves()...)
 		response.Requests += answer.GetRequests()
 	})
@@ -102,7 +102,7 @@ func (s *Service) NodeRequests(ctx context.Context, request *pharosv1.NodeReques
 	if err := json.Unmarshal(request.GetConfigJson(), &config); err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "this build cannot read the configuration: %v", err)
 	}
-	moves, requests, err := s.Node.CompareRequests(config.MapCredentials(s.redactor.ClearText))
+	moves, requests, err := s.Node.CompareRequests(config.MapCredentials(s.redactor.ClearText), request.GetOwner())
 	if err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "the requests could not be compared: %v", err)
 	}

@@ -19,7 +19,7 @@ type slowNode struct {
 	begun, end chan struct{}
 }
 
-func (n slowNode) CompareRequests(config.Config) ([]*pharosv1.RequestMove, uint64, error) {
+func (n slowNode) CompareRequests(config.Config, string) ([]*pharosv1.RequestMove, uint64, error) {
 	n.begun <- struct{}{}
 	<-n.end
 	return nil, 7, nil

@@ -4029,6 +4029,7 @@ type Event struct {
 	Revision      uint64 `protobuf:"varint,9,opt,name=revision,proto3" json:"revision,omitempty"` // counts the changes of config and operation
 	By            string `protobuf:"bytes,10,opt,name=by,proto3" json:"by,omitempty"`             // the author of the change, for the kinds config and operation
 	Comment       string `protobuf:"bytes,11,opt,name=comment,proto3" json:"comment,omitempty"`   // why
+	Owner         string `protobuf:"bytes,12,opt,name=owner,proto3" json:"owner,omitempty"`       // of the server, or of the changed objects; empty: the platform
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4136,6 +4137,13 @@ func (x *Event) GetBy() string {
 func (x *Event) GetComment() string {
 	if x != nil {
 		return x.Comment
+	}
+	return ""
+}
+
+func (x *Event) GetOwner() string {
+	if x != nil {
+		return x.Owner
 	}
 	return ""
 }
@@ -6727,6 +6735,7 @@ func (x *Member) GetConnections() int64 {
 type MembersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Problems      bool                   `protobuf:"varint,1,opt,name=problems,proto3" json:"problems,omitempty"` // also ask each live node what is wrong with it
+	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`        // only the members' health, and the problems of this owner's objects; empty: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6766,6 +6775,13 @@ func (x *MembersRequest) GetProblems() bool {
 		return x.Problems
 	}
 	return false
+}
+
+func (x *MembersRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 type MembersResponse struct {
@@ -14528,7 +14544,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x0eafter_revision\x18\x01 \x01(\x04H\x00R\rafterRevision\x88\x01\x01\x12\x14\n" +
 	"\x05kinds\x18\x02 \x03(\tR\x05kinds\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\tR\x05ownerB\x11\n" +
-	"\x0f_after_revision\"\x99\x02\n" +
+	"\x0f_after_revision\"\xaf\x02\n" +
 	"\x05Event\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
@@ -14541,7 +14557,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\brevision\x18\t \x01(\x04R\brevision\x12\x0e\n" +
 	"\x02by\x18\n" +
 	" \x01(\tR\x02by\x12\x18\n" +
-	"\acomment\x18\v \x01(\tR\acomment\")\n" +
+	"\acomment\x18\v \x01(\tR\acomment\x12\x14\n" +
+	"\x05owner\x18\f \x01(\tR\x05owner\")\n" +
 	"\x11NodeStatusRequest\x12\x14\n" +
 	"\x05brief\x18\x01 \x01(\bR\x05brief\"\xb8\a\n" +
 	"\x12NodeStatusResponse\x12\x12\n" +
@@ -14781,9 +14798,10 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\bproblems\x18\x0e \x03(\tR\bproblems\x12\x14\n" +
 	"\x05error\x18\x0f \x01(\tR\x05error\x12\x18\n" +
 	"\aleaving\x18\x10 \x01(\bR\aleaving\x12 \n" +
-	"\vconnections\x18\x11 \x01(\x03R\vconnections\",\n" +
+	"\vconnections\x18\x11 \x01(\x03R\vconnections\"B\n" +
 	"\x0eMembersRequest\x12\x1a\n" +
-	"\bproblems\x18\x01 \x01(\bR\bproblems\">\n" +
+	"\bproblems\x18\x01 \x01(\bR\bproblems\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\">\n" +
 	"\x0fMembersResponse\x12+\n" +
 	"\amembers\x18\x01 \x03(\v2\x11.pharos.v1.MemberR\amembers\"A\n" +
 	"\x12CreateTokenRequest\x12+\n" +

@@ -12,6 +12,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/listing"
 	"github.com/pharos-lb/pharos/cluster/api/peers"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/scope"
 	"github.com/pharos-lb/pharos/cluster/config"
 )
 
@@ -35,8 +36,10 @@ func (s *Service) ListCaches(ctx context.Context, request *pharosv1.ListCachesRe
 }
 
 // NodeCaches implements pharosv1.PeerServer.
-func (s *Service) NodeCaches(context.Context, *pharosv1.ListCachesRequest) (*pharosv1.NodeCachesResponse, error) {
-	return &pharosv1.NodeCachesResponse{Node: s.Identity.Name(), Caches: s.Node.Caches()}, nil
+func (s *Service) NodeCaches(_ context.Context, request *pharosv1.ListCachesRequest) (*pharosv1.NodeCachesResponse, error) {
+	seen := scope.Of(request.GetOwner(), s.Node.Running())
+	caches := slices.DeleteFunc(s.Node.Caches(), func(c *pharosv1.CacheStatus) bool { return !seen.HasRoute(c.GetListener(), c.GetRoute()) })
+	return &pharosv1.NodeCachesResponse{Node: s.Identity.Name(), Caches: caches}, nil
 }
 
 // PurgeCache implements pharosv1.ControlServer. It continues if its caller leaves, so that the nodes
@@ -46,7 +49,7 @@ func (s *Service) PurgeCache(ctx context.Context, request *pharosv1.PurgeCacheRe
 		s.Auditor.LogChange(ctx, "purge_cache", err, "listener", request.GetListener(), "route", request.GetRoute(), "host", request.GetHost(),
 			"path", request.GetPath(), "tags", request.GetTags(), "not_asked", listing.Names(response.GetUnasked(), (*pharosv1.Unasked).GetNode))
 	}()
-	if err := checkPurge(request, s.Cluster.State().Snapshot.Config); err != nil {
+	if err := checkPurge(request, scope.Of(request.GetOwner(), s.Cluster.State().Snapshot.Config).Config()); err != nil {
 		return nil, err
 	}
 	ask, others := s.Peers.Reachable(s.Peers.NodeNames(s.Cluster.State()))

@@ -13,6 +13,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/calls"
 	"github.com/pharos-lb/pharos/cluster/api/listing"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/scope"
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
@@ -25,7 +26,7 @@ func (s *Service) RenewCertificate(ctx context.Context, request *pharosv1.RenewC
 	}
 	for {
 		state := s.Cluster.State()
-		all := state.Snapshot.Config.Certificates
+		all := scope.Of(request.GetOwner(), state.Snapshot.Config).Config().Certificates
 		if err := listing.Known("certificate", request.GetName(), listing.Names(all, func(c config.Certificate) string { return c.Name })); err != nil {
 			return nil, err
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/outage"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/api/view"
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
@@ -100,6 +101,9 @@ func (s *Service) ExplainRemoval(ctx context.Context, request *pharosv1.ExplainR
 	if (node == "") == (len(request.GetServers()) == 0) {
 		return nil, status.Error(codes.InvalidArgument, "the request must name either a node or servers")
 	}
+	if node != "" && request.GetOwner() != config.Platform {
+		return nil, status.Error(codes.PermissionDenied, "the removal of a node concerns the whole cluster: it cannot be explained for one owner")
+	}
 	if node != "" {
 		if err := listing.Known("node", node, s.Peers.NodeNames(state)); err != nil {
 			return nil, err
@@ -107,13 +111,13 @@ func (s *Service) ExplainRemoval(ctx context.Context, request *pharosv1.ExplainR
 		f := s.withoutNode(ctx, node)
 		return &pharosv1.ExplainRemovalResponse{Outage: f.Outage, Remaining: f.NodesLeft(node, state.Snapshot.Config), Unasked: f.Unasked}, nil
 	}
-	names, err := s.serversOn(ctx, request.GetServers())
+	names, err := s.serversOn(ctx, request.GetOwner(), request.GetServers())
 	if err != nil {
 		return nil, err
 	}
 	pools := map[string]bool{}
 	missing := listing.Set(names)
-	for _, server := range view.NamedServers(state, names) {
+	for _, server := range view.NamedServers(within(state, request.GetOwner()), names) {
 		pools[server.GetPool()] = true
 		delete(missing, fsm.ServerName(server.GetPool(), server.GetName()))
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/listing"
 	"github.com/pharos-lb/pharos/cluster/api/outage"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/scope"
 	"github.com/pharos-lb/pharos/cluster/api/view"
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/fsm"
@@ -74,12 +75,23 @@ func (s *Service) OperateServers(ctx context.Context, request *pharosv1.OperateS
 	if err != nil {
 		return nil, err
 	}
-	if o.Servers, err = s.serversOn(ctx, o.Servers); err != nil {
+	if o.Servers, err = s.serversOn(ctx, request.GetOwner(), o.Servers); err != nil {
 		return nil, err
 	}
+	note.Owner = soleOwner(s.Cluster.State().Snapshot.Config.Index(), o.Servers)
 	var allowed func(fsm.State) error
-	if out := outage.TakenOutBy(o, s.Cluster.State()); len(out) > 0 && !request.GetForce() {
-		allowed = func(state fsm.State) error { return s.MayTakeOut(ctx, state, out) }
+	out := outage.TakenOutBy(o, s.Cluster.State())
+	if request.GetForce() {
+		out = nil
+	}
+	if len(out) > 0 || request.GetOwner() != config.Platform {
+		// The change is made only in the state that this has seen, so no other owner can have taken a name meanwhile.
+		allowed = func(state fsm.State) error {
+			if err := checkOwn(state, request.GetOwner(), o.Servers); err != nil {
+				return err
+			}
+			return s.MayTakeOut(ctx, state, out)
+		}
 	}
 	result, err := s.Leader.Operate(ctx, fsm.Command{By: calls.Caller(ctx), Note: note, OperateServers: o}, allowed)
 	if err := cmp.Or(err, apierr.Refused(result.Err())); err != nil {
@@ -106,9 +118,36 @@ func (s *Service) OperateServers(ctx context.Context, request *pharosv1.OperateS
 	return response, nil
 }
 
+// within returns a state whose configuration has only what an owner may see.
+func within(state fsm.State, owner string) fsm.State {
+	state.Snapshot.Config = scope.Of(owner, state.Snapshot.Config).Config()
+	return state
+}
+
+// checkOwn returns an error unless an owner has all these servers. The state machine's own would suggest foreign names.
+func checkOwn(state fsm.State, owner string, names []string) error {
+	if owner == config.Platform {
+		return nil
+	}
+	own := listing.Names(view.Servers(within(state, owner)), func(s *pharosv1.Server) string { return fsm.ServerName(s.GetPool(), s.GetName()) })
+	has := listing.Set(own)
+	if i := slices.IndexFunc(names, func(name string) bool { return !has[name] }); i >= 0 {
+		return listing.Known("server", names[i], own)
+	}
+	return nil
+}
+
+// soleOwner returns the owner of all these servers, whose history then shows the change. If they have several, it is the platform.
+func soleOwner(index *config.Index, names []string) string {
+	if owners := slices.Compact(listing.Names(names, func(name string) string { return index.OwnerOf("server", name) })); len(owners) == 1 {
+		return owners[0]
+	}
+	return config.Platform
+}
+
 // ListServers implements pharosv1.ControlServer.
 func (s *Service) ListServers(ctx context.Context, request *pharosv1.ListServersRequest) (*pharosv1.ListServersResponse, error) {
-	state := s.Cluster.State()
+	state := within(s.Cluster.State(), request.GetOwner())
 	if err := listing.Known("pool", request.GetPool(), listing.Names(state.Snapshot.Config.Pools, func(p config.Pool) string { return p.Name })); err != nil {
 		return nil, err
 	}
@@ -163,9 +202,11 @@ func serverPage(all []*pharosv1.Server, request *pharosv1.ListServersRequest) (p
 	return all[:size], fsm.ServerName(last.GetPool(), last.GetName()), nil
 }
 
-// serversOn replaces each machine in a list by the names of its servers in all pools. A machine is an IP address or a host name.
-func (s *Service) serversOn(ctx context.Context, list []string) (names []string, err error) {
+// serversOn replaces each machine in a list by the names of its servers in all pools that an owner may see. A machine is an IP
+// address or a host name.
+func (s *Service) serversOn(ctx context.Context, owner string, list []string) (names []string, err error) {
 	var resolved map[string]*pharosv1.ServerStatus
+	state := within(s.Cluster.State(), owner)
 	for _, machine := range list {
 		if strings.Contains(machine, "/") {
 			names = append(names, machine)
@@ -175,7 +216,7 @@ func (s *Service) serversOn(ctx context.Context, list []string) (names []string,
 			resolved = outage.ByServer(s.Node.Status(ctx))
 		}
 		found := false
-		for _, server := range view.Servers(s.Cluster.State()) {
+		for _, server := range view.Servers(state) {
 			name := fsm.ServerName(server.GetPool(), server.GetName())
 			here, elsewhere := sameHost(server.GetAddress(), machine), false
 			if !here {

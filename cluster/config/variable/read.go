@@ -39,6 +39,7 @@ type Request interface {
 type Objects struct {
 	Node, Listener string
 	Route          string // empty: none was found yet
+	Owner          string // of the route, or else of the listener; empty: the platform
 }
 
 // Upstream says how a request was forwarded.

@@ -4,6 +4,7 @@
 package timeseries
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"sync"
@@ -85,6 +86,16 @@ func (s Sample) since(before Sample) Sample {
 	return s
 }
 
+func (s Sample) plus(more Sample) Sample {
+	if s == (Sample{}) {
+		return more
+	}
+	var sum Sum
+	sum.Add(s)
+	sum.Add(more)
+	return sum.Sample()
+}
+
 // Sum adds samples up. The zero value is ready.
 type Sum struct {
 	counts  Counts
@@ -105,6 +116,7 @@ func (s *Sum) Sample() Sample { return Sample{s.counts, s.latency.Pack()} }
 // Reading has the present counters of one object, since the node's process started.
 type Reading struct {
 	Key
+	Owner string // empty: the platform, or the object is no longer configured
 	Sample
 	Now
 }
@@ -134,9 +146,10 @@ type Recorder struct {
 // series is a thing that has had traffic.
 type series struct {
 	Key
-	id   uint32
-	last Sample    // at the end of the last step
-	seen time.Time // when it last existed
+	owner string
+	id    uint32
+	last  Sample    // at the end of the last step
+	seen  time.Time // when it last existed
 }
 
 // New returns a Recorder for a process whose counters begin at 0 now.
@@ -153,15 +166,17 @@ func (r *Recorder) Note(now time.Time, all Readings) {
 	f.data = encode(func(yield func(uint32, Sample)) {
 		for one := range all {
 			s := r.series[one.Key]
-			if s == nil {
-				if one.Sample == (Sample{}) {
-					continue
-				}
+			if s == nil && one.Sample == (Sample{}) {
+				continue
+			}
+			if s == nil || one.Owner != "" && one.Owner != s.owner { // An owner that takes a name does not get its past.
+				s = cmp.Or(s, &series{Key: one.Key})
+				delete(r.byID, s.id)
 				r.last++
-				s = &series{Key: one.Key, id: r.last}
+				s.id = r.last
 				r.series[one.Key], r.byID[s.id] = s, s
 			}
-			s.seen = now
+			s.owner, s.seen = one.Owner, now
 			if one.Sample != s.last {
 				yield(s.id, one.since(s.last))
 				s.last = one.Sample
@@ -212,10 +227,25 @@ func endedBy(all []frame, by time.Time) (n int) {
 type Query struct {
 	// Wants selects things.
 	Wants func(Key) bool
+	// Owner, if it is not empty, leaves out the things of others.
+	Owner string
+	// As, if it is not nil, returns the key under which a thing counts. Wants gets this key. Things with the same one are added up.
+	As func(Key) Key
 	// Last is how far back the counts go, at least. They go up to a frame further.
 	Last time.Duration
 	// History asks for the counts of each frame, too.
 	History bool
+}
+
+// selects returns the key under which a thing is in the answer, if it is.
+func (q *Query) selects(k Key, owner string) (Key, bool) {
+	if q.Owner != "" && q.Owner != owner {
+		return k, false
+	}
+	if q.As != nil {
+		k = q.As(k)
+	}
+	return k, q.Wants(k)
 }
 
 // Answer has the activity of the objects that a query selects.
@@ -259,16 +289,17 @@ func (r *Recorder) Ask(now time.Time, all Readings, q Query) Answer {
 		return &a.Activities[i]
 	}
 	for one := range all {
-		if !q.Wants(one.Key) {
+		key, wanted := q.selects(one.Key, one.Owner)
+		if !wanted {
 			continue
 		}
-		to := of(one.Key)
-		to.Now = one.Now
+		to, sample := of(key), one.Sample
 		if s := r.series[one.Key]; s != nil {
-			to.Total = one.since(s.last)
-		} else {
-			to.Total = one.Sample
+			sample = one.since(s.last)
 		}
+		open := to.Open + one.Open
+		to.Now, to.Total = one.Now, to.Total.plus(sample)
+		to.Open = open
 	}
 	for _, f := range frames {
 		lasted := f.to.Sub(f.from)
@@ -280,16 +311,20 @@ func (r *Recorder) Ask(now time.Time, all Readings, q Query) Answer {
 	}
 	for id, entries := range byObject(frames) {
 		s := r.byID[id]
-		if s == nil || !q.Wants(s.Key) {
+		if s == nil {
 			continue
 		}
-		to := of(s.Key)
+		key, wanted := q.selects(s.Key, s.owner)
+		if !wanted {
+			continue
+		}
+		to := of(key)
 		var sum Sum
 		sum.Add(to.Total)
 		for _, entry := range entries {
 			sum.Add(entry.sample)
 			if q.History {
-				to.History[entry.frame] = entry.sample
+				to.History[entry.frame] = to.History[entry.frame].plus(entry.sample)
 			}
 		}
 		to.Total = sum.Sample()

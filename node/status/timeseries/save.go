@@ -20,10 +20,11 @@ type saved struct {
 }
 
 type savedObject struct {
-	ID   uint32 `json:"id"`
-	Kind Kind   `json:"kind"`
-	Of   string `json:"of,omitempty"`
-	Name string `json:"name"`
+	ID    uint32 `json:"id"`
+	Kind  Kind   `json:"kind"`
+	Of    string `json:"of,omitempty"`
+	Name  string `json:"name"`
+	Owner string `json:"owner,omitempty"`
 }
 
 type savedFrame struct {
@@ -42,7 +43,7 @@ func (r *Recorder) Save(now time.Time, all Readings) []byte {
 		out.Minutes = append(out.Minutes, savedFrames([]frame{join(r.steps[len(r.steps)-r.pending:])})...)
 	}
 	for _, s := range r.series {
-		out.Things = append(out.Things, savedObject{s.id, s.Kind, s.Of, s.Name})
+		out.Things = append(out.Things, savedObject{s.id, s.Kind, s.Of, s.Name, s.owner})
 	}
 	data, _ := json.Marshal(out) // text, numbers and times
 	return data
@@ -67,7 +68,7 @@ func Load(data []byte, now time.Time) *Recorder {
 	// A time from a file changes its distance to now when the clock is set. One that is made of now does not.
 	ago := func(t time.Time) time.Time { return now.Add(t.Sub(now)) }
 	for _, t := range in.Things {
-		s := &series{Key: Key{t.Kind, t.Of, t.Name}, id: t.ID, seen: ago(in.At)}
+		s := &series{Key: Key{t.Kind, t.Of, t.Name}, owner: t.Owner, id: t.ID, seen: ago(in.At)}
 		r.series[s.Key], r.byID[s.id] = s, s
 		r.last = max(r.last, s.id)
 	}

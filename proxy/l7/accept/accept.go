@@ -120,7 +120,7 @@ func (g *Gate) refuseOverLimit(l *listener.Listener, conn loop.Conn, why string)
 	l.Accepted.Add(1)
 	l.Failed.Add(1)
 	l.Ended.Add(why)
-	l.Clients.Note(g.Number, conn.Peer().Addr(), g.Loop.Now(), tally.Load{Connections: 1, Refusals: 1})
+	l.Clients.Note(g.Number, l.Frontend().Owner, conn.Peer().Addr(), g.Loop.Now(), tally.Load{Connections: 1, Refusals: 1})
 	g.Loop.Post(conn.Close) // it has no handler yet
 	return loop.Discard{}
 }
@@ -140,7 +140,7 @@ func (g *Gate) refuse(l *listener.Listener, conn loop.Conn) {
 	l.Accepted.Add(1)
 	l.Refused.Add(1)
 	l.Ended.Add(sources.NotAllowed.Word)
-	l.Clients.Note(g.Number, peer.Addr(), g.Loop.Now(), tally.Load{Connections: 1, Refusals: 1})
+	l.Clients.Note(g.Number, l.Frontend().Owner, peer.Addr(), g.Loop.Now(), tally.Load{Connections: 1, Refusals: 1})
 	g.Refused(l, peer, sources.NotAllowed)
 	g.Loop.Post(conn.Abort) // it has no handler yet
 }

@@ -41,6 +41,7 @@ type clientSet struct {
 
 type client struct {
 	prefix netip.Prefix // zero: the place is free
+	owner  string       // A client has a place for each owner that it visits.
 	Load
 	// weight decides who makes room. A new client begins with that of the one before: it may have done as
 	// much unseen.
@@ -88,21 +89,25 @@ func (c *Clients) sets(loop int) *[clientSets]clientSet {
 	return at.Load()
 }
 
-// Note counts what a client of a loop has caused at a time, by the clock of the event loops. Loops are numbered from 0.
-func (c *Clients) Note(loop int, a netip.Addr, now time.Duration, l Load) {
+// Note counts what a client of a loop has caused for an owner at a time, by the clock of the event loops. Loops are numbered from 0.
+func (c *Clients) Note(loop int, owner string, a netip.Addr, now time.Duration, l Load) {
 	if c == nil || !a.IsValid() {
 		return
 	}
 	p := prefixOf(a)
 	bytes := p.Addr().As16()
-	s := &c.sets(loop)[maphash.Bytes(c.seed, bytes[:])%clientSets]
+	hash := maphash.Bytes(c.seed, bytes[:])
+	if owner != "" { // A proxy in front of many owners must not crowd one set.
+		hash ^= maphash.String(c.seed, owner)
+	}
+	s := &c.sets(loop)[hash%clientSets]
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.turn(now)
 	least := &s.now[0]
 	for i := range s.now {
 		at := &s.now[i]
-		if at.prefix == p {
+		if at.prefix == p && at.owner == owner {
 			at.add(l)
 			at.weight += l.weight()
 			return
@@ -111,7 +116,7 @@ func (c *Clients) Note(loop int, a netip.Addr, now time.Duration, l Load) {
 			least = at
 		}
 	}
-	*least = client{prefix: p, Load: l, weight: least.weight + l.weight()}
+	*least = client{prefix: p, owner: owner, Load: l, weight: least.weight + l.weight()}
 }
 
 // turn begins a new window if it is time. The caller holds s.mu.
@@ -136,8 +141,8 @@ func (s *clientSet) clients(now time.Duration) []client {
 	return slices.Concat(s.now[:], s.before[:])
 }
 
-// Top returns the clients with the most load in the last 10 to 20 seconds, at most n of them.
-func (c *Clients) Top(now time.Duration, n int) []ClientRate {
+// Top returns the clients with the most load in the last 10 to 20 seconds, at most n of them. With an owner, only its load counts.
+func (c *Clients) Top(now time.Duration, owner string, n int) []ClientRate {
 	seconds := (clientWindow + now%clientWindow).Seconds()
 	loads := make(map[netip.Prefix]Load)
 	for loop := range c.loops {
@@ -147,7 +152,7 @@ func (c *Clients) Top(now time.Duration, n int) []ClientRate {
 		}
 		for i := range sets {
 			for _, each := range sets[i].clients(now) {
-				if each.prefix.IsValid() {
+				if each.prefix.IsValid() && (owner == "" || owner == each.owner) {
 					sum := loads[each.prefix]
 					sum.add(each.Load)
 					loads[each.prefix] = sum

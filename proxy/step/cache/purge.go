@@ -15,7 +15,8 @@ import (
 // Purge says which responses an operator wants removed. Each field narrows the selection, and the
 // zero value selects all responses.
 type Purge struct {
-	Listener, Route string // names; empty: any
+	Listener, Route string           // names; empty: any
+	Among           func(Route) bool // nil: any route
 	// Host and Path are matched against the client's request, before any rewrite. A * in them stands
 	// for any text. A path without a question mark stands for all its queries.
 	Host, Path string
@@ -66,7 +67,7 @@ func (st *Store) Purge(p Purge) (removed int, size int64) {
 
 // meets reports whether a purge applies to a resource. Its tags may still exclude some of the responses.
 func (p *Purge) meets(one *page) bool {
-	return (p.Listener == "" || p.Listener == one.of.Listener) && (p.Route == "" || p.Route == one.of.Name) &&
+	return (p.Listener == "" || p.Listener == one.of.Listener) && (p.Route == "" || p.Route == one.of.Name) && (p.Among == nil || p.Among(one.of)) &&
 		(p.Host == "" || step.Like(one.host, p.Host)) && (p.Path == "" || p.onPath(one.target))
 }
 

@@ -32,6 +32,7 @@ type Event struct {
 	Client          string
 	Path            string
 	Listener, Route string
+	Owner           string // of the route at that time; empty: the platform
 	Blocked         bool
 	Hits            []Hit
 }
@@ -39,7 +40,8 @@ type Event struct {
 // Finding is one rule that requests for a path have matched.
 type Finding struct {
 	Listener, Route, Path string
-	Hit                   // This is the hit of the last such request.
+	Owner                 string // as in Event
+	Hit                          // This is the hit of the last such request.
 	ID                    string
 	At                    time.Time
 	Count, Blocked        uint64
@@ -70,8 +72,8 @@ type report struct {
 }
 
 type findingKey struct {
-	listener, route, path, where string
-	rule                         int
+	listener, route, owner, path, where string
+	rule                                int
 }
 
 func newReport() report { return report{findings: map[findingKey]*list.Element{}} }
@@ -79,7 +81,7 @@ func newReport() report { return report{findings: map[findingKey]*list.Element{}
 // note reports a request.
 func (f *Firewall) note(q *request, found findings, limit string, blocked bool) {
 	e := Event{
-		ID: q.id, At: q.at, Client: q.client, Path: short(q.path()), Listener: q.listener, Route: q.route, Blocked: blocked,
+		ID: q.id, At: q.at, Client: q.client, Path: short(q.path()), Listener: q.listener, Route: q.route, Owner: q.owner, Blocked: blocked,
 	}
 	if limit != "" {
 		e.Hits = []Hit{{Message: limit}}
@@ -99,14 +101,14 @@ func (r *report) add(e Event) {
 		r.next = (r.next + 1) % maxEvents
 	}
 	for _, h := range e.Hits {
-		key := findingKey{e.Listener, e.Route, e.Path, h.Where, h.Rule}
+		key := findingKey{e.Listener, e.Route, e.Owner, e.Path, h.Where, h.Rule}
 		at := r.findings[key]
 		if at == nil {
-			at = r.recency.PushFront(&Finding{Listener: e.Listener, Route: e.Route, Path: e.Path})
+			at = r.recency.PushFront(&Finding{Listener: e.Listener, Route: e.Route, Owner: e.Owner, Path: e.Path})
 			r.findings[key] = at
 			if r.recency.Len() > maxFindings {
 				last := r.recency.Remove(r.recency.Back()).(*Finding)
-				delete(r.findings, findingKey{last.Listener, last.Route, last.Path, last.Where, last.Rule})
+				delete(r.findings, findingKey{last.Listener, last.Route, last.Owner, last.Path, last.Where, last.Rule})
 			}
 		}
 		r.recency.MoveToFront(at)

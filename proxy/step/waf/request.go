@@ -18,14 +18,14 @@ type request struct {
 	// for a path go by what the server gets.
 	sent string
 
-	at                       time.Time
-	id, listener, route      string
-	client, vip              string
-	port, vipPort            int
-	method, target, protocol string
-	host                     string
-	origin                   netip.Addr // the client's network
-	fields                   []field
+	at                         time.Time
+	id, listener, route, owner string
+	client, vip                string
+	port, vipPort              int
+	method, target, protocol   string
+	host                       string
+	origin                     netip.Addr // the client's network
+	fields                     []field
 
 	body  []byte
 	whole bool // No limit has cut the body.
@@ -77,7 +77,7 @@ func (r *response) readable() bool {
 func ask(r step.Request) *request {
 	names := r.Names()
 	q := &request{
-		at: time.Now(), id: string(r.ID()), listener: names.Listener, route: names.Route,
+		at: time.Now(), id: string(r.ID()), listener: names.Listener, route: names.Route, owner: names.Owner,
 		client: r.Client().String(), port: int(r.ClientPort()), vip: r.VIP().String(), vipPort: int(r.VIPPort()),
 		method: string(r.Method()), target: string(r.Target()), protocol: r.Protocol(), host: string(r.Host()),
 		origin: shed.Origin(r.Client()), whole: true,

@@ -42,7 +42,8 @@ func newTokenCreateCommand(o *cli.Options) *cobra.Command {
 
 With --role, create a token for the API instead. A program sends it in the header
 "Authorization: Bearer TOKEN", and the commands of pharos take it from the file that
---token-file names, or from PHAROS_TOKEN. It is shown once. Its role says what it allows:
+--token-file names, or from PHAROS_TOKEN. It is shown once. With --owner, it acts on and sees
+only that owner's objects. Its role says what it allows:
 
 ` + roleHelp,
 		Example: "  pharos token create\n  pharos token create --role operate --for 90d --name deploy -m \"deployment of the shop\"",
@@ -55,7 +56,7 @@ With --role, create a token for the API instead. A program sends it in the heade
 				request.Lifetime = durationpb.New(time.Duration(life))
 				return createAPIToken(o, cmd, &request)
 			}
-			for _, name := range []string{"for", "name", "comment"} {
+			for _, name := range []string{"for", "name", "comment", "owner"} {
 				if cmd.Flags().Changed(name) {
 					return cli.Usage(cmd, "--%s can only be used with --role", name)
 				}
@@ -109,9 +110,17 @@ func createAPIToken(o *cli.Options, cmd *cobra.Command, request *pharosv1.Create
 		view.Token = answer.GetToken()
 		return o.Show(cmd, view, func(w io.Writer) {
 			fmt.Fprintln(w, view.Token) // alone on standard output, so that it can be written to a file
-			fmt.Fprintf(cmd.ErrOrStderr(), "The token %s has the role %s until %s. It is not shown again.\n", view.Name, view.Role, cli.Time(view.Expires))
+			fmt.Fprintf(cmd.ErrOrStderr(), "The token %s has the role %s until %s. It is not shown again.\n", view.Name, view.rights(), cli.Time(view.Expires))
 		})
 	})
+}
+
+// rights returns the token's role, and its owner if it has one.
+func (t apiTokenView) rights() string {
+	if t.Owner == "" {
+		return t.Role
+	}
+	return t.Role + " for " + t.Owner
 }
 
 func newTokenListCommand(o *cli.Options) *cobra.Command {
@@ -129,7 +138,7 @@ last 30 days. The time of the last use is accurate to within an hour.`,
 				return o.Show(cmd, view, func(w io.Writer) {
 					cli.Row(w, "NAME", "ROLE", "STATE", "EXPIRES", "USED", "BY", "COMMENT", cli.Wide("CREATED"))
 					for _, t := range view.Tokens {
-						cli.Row(w, t.Name, t.Role, t.State, cli.Time(t.Expires), cli.Time(t.Used), t.By, t.Comment, cli.Time(t.Created))
+						cli.Row(w, t.Name, t.rights(), t.State, cli.Time(t.Expires), cli.Time(t.Used), t.By, t.Comment, cli.Time(t.Created))
 					}
 				})
 			})

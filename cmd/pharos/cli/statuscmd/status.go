@@ -39,9 +39,11 @@ a VIP is not announced, run "pharos explain vip NAME".`,
 				if text := views.QuorumWarning(view.Members); text != "" {
 					view.Warnings = append(view.Warnings, text)
 				}
-				routes := views.RoutesOf(ctx, client, &pharosv1.RoutingRequest{Node: view.Node, Brief: true})[view.Node]
-				for i := range view.VIPs {
-					view.VIPs[i].AddRoutes(routes)
+				if answer.GetOwner() == "" { // The routes are the platform's.
+					routes := views.RoutesOf(ctx, client, &pharosv1.RoutingRequest{Node: view.Node, Brief: true})[view.Node]
+					for i := range view.VIPs {
+						view.VIPs[i].AddRoutes(routes)
+					}
 				}
 				return o.Show(cmd, view, view.Table)
 			})

@@ -16,6 +16,7 @@ type Event struct {
 	Node          string     `json:"node"`
 	By            string     `json:"by,omitempty"`
 	Role          string     `json:"role,omitempty"`
+	Owner         string     `json:"owner,omitempty"`
 	From          string     `json:"from,omitempty"`
 	Action        string     `json:"action"`
 	Object        string     `json:"object,omitempty"`
@@ -35,7 +36,7 @@ type Event struct {
 func EventsOf(records []*pharosv1.AuditRecord) (out []Event) {
 	for _, r := range records {
 		view := Event{
-			ID: r.GetId(), Time: r.GetTime().AsTime(), Node: r.GetNode(), By: r.GetBy(), Role: r.GetRole(), From: r.GetFrom(), Action: r.GetAction(), Object: r.GetObject(),
+			ID: r.GetId(), Time: r.GetTime().AsTime(), Node: r.GetNode(), By: r.GetBy(), Role: r.GetRole(), Owner: r.GetOwner(), From: r.GetFrom(), Action: r.GetAction(), Object: r.GetObject(),
 			Outcome: r.GetOutcome(), Reason: r.GetReason(), Version: r.GetVersion(), Comment: r.GetComment(), Count: r.GetCount(), First: cli.Timestamp(r.GetFirst()),
 			Drill: r.GetDrill(), Target: r.GetTarget(), Until: cli.Timestamp(r.GetUntil()),
 		}
@@ -51,6 +52,9 @@ func EventsOf(records []*pharosv1.AuditRecord) (out []Event) {
 func (v Event) Details() string {
 	var details []string
 	add := func(format string, args ...any) { details = append(details, fmt.Sprintf(format, args...)) }
+	if v.Owner != "" {
+		add("owner %s", v.Owner)
+	}
 	if v.Object != "" {
 		add("%s", v.Object)
 	}
