@@ -77,17 +77,12 @@ func under(mapping yamldoc.Node, key string) *yamldoc.Node {
 
 // join returns a list with the elements of two lists, or a mapping with the joined values of two mappings.
 func join(a, b yamldoc.Node) yamldoc.Node {
-	if b.Kind == yamldoc.Null {
-		return a
-	} else if a.Kind == yamldoc.Null || a.Kind != b.Kind && b.Kind != yamldoc.List && b.Kind != yamldoc.Mapping {
-		return b // If its kind is wrong, the decoder says so.
-	}
 	a.Items, a.Pairs = append(a.Items[:len(a.Items):len(a.Items)], b.Items...), slices.Clone(a.Pairs)
 	for _, p := range b.Pairs {
-		if value := under(a, p.Key); value != nil {
+		if value := under(a, p.Key); value != nil && value.Kind == p.Value.Kind {
 			*value = join(*value, p.Value)
-		} else {
-			a.Pairs = append(a.Pairs, p)
+		} else if p.Value.Kind != yamldoc.Null {
+			a.Pairs = append(slices.DeleteFunc(a.Pairs, func(q yamldoc.Pair) bool { return q.Key == p.Key && q.Value.Kind == yamldoc.Null }), p) // The decoder refuses a second one.
 		}
 	}
 	return a

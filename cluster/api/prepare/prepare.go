@@ -60,7 +60,7 @@ func (p *Preparer) Requested(ctx context.Context, request *pharosv1.ApplyRequest
 		if len(request.GetDocument()) > 0 {
 			return config.Config{}, status.Error(codes.InvalidArgument, "a request can have a document or a version, but not both")
 		}
-		snapshot, err := history.ConfigOf(p.Cluster.State(), request.GetOfVersion())
+		snapshot, err := history.ConfigOf(history.Of(p.Cluster.State(), owner), request.GetOfVersion())
 		part := snapshot.Config.Part(owner)
 		if fieldErrs := p.firewallsFit(part); len(fieldErrs) > 0 {
 			err = apierr.Invalid(fieldErrs)
