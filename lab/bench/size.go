@@ -30,6 +30,8 @@ func sizedCases() []benchCase {
 	for _, c := range []benchCase{
 		{operation: "apply", unit: "documents"},
 		{operation: "change", unit: "changes"},
+		{operation: "owner-change", unit: "changes"},
+		{operation: "owner-route", unit: "changes"},
 		{operation: "add-pool", unit: "changes"},
 		{operation: "weight", unit: "changes"},
 		{operation: "set", unit: "changes"},
@@ -77,6 +79,7 @@ type sized struct {
 	dir      string // This is the node's data directory.
 	pools    int
 	document []byte
+	owner    string        // whose document it is; empty: the platform's
 	weight   int           // This is the weight that was set last. It also numbers new pools and servers.
 	commands time.Duration // CPU time of the commands
 	client   http.Client
@@ -86,6 +89,8 @@ type sized struct {
 var operations = map[string]operation{
 	"apply":          {run: (*sized).applyWhole, times: 1},
 	"change":         {prepare: (*sized).applyWhole, run: (*sized).changeServer, times: 20},
+	"owner-change":   {prepare: (*sized).applyOwned, run: (*sized).changeServer, times: 20},
+	"owner-route":    {prepare: (*sized).applyOwned, run: (*sized).changeOwnedRoute, times: 20},
 	"add-pool":       {prepare: (*sized).applyWhole, run: (*sized).addPool, times: 10},
 	"weight":         {prepare: (*sized).applyWhole, run: (*sized).overrideWeight, times: 20},
 	"set":            {prepare: (*sized).applyWhole, run: (*sized).setWeight, times: 20},
@@ -173,7 +178,7 @@ func (s *sized) diff() error {
 }
 
 func (s *sized) apply(document []byte) error {
-	return s.withFile(document, "apply", "--wait", "--wait-timeout", "2m")
+	return s.withFile(document, "apply", "--wait", "--wait-timeout", "2m", "--owner", s.owner)
 }
 
 // withFile runs a command that reads a document.
@@ -286,6 +291,23 @@ func (b *box) sizedTurn(ctx context.Context, c benchCase, p proxy) (Sample, erro
 func (s *sized) applyDense() error {
 	s.document, s.pools = large.Dense(s.pools), 1
 	return s.applyWhole()
+}
+
+// applyOwned gives the pools to owners with 100 servers each. Later changes are by the one with the pool in the middle.
+func (s *sized) applyOwned() error {
+	platform, parts := large.Owned(s.pools)
+	err := s.apply(platform)
+	for i := 0; i < len(parts) && err == nil; i++ {
+		s.owner = large.Owner(i)
+		err = s.apply(parts[i])
+	}
+	middle := s.pools / 2 / large.PoolsOfOwner
+	s.owner, s.document = large.Owner(middle), parts[middle]
+	return err
+}
+
+func (s *sized) changeOwnedRoute() error {
+	return s.apply(bytes.Replace(s.document, []byte("path: /service/"), fmt.Appendf(nil, "path: /new%d/", s.nextWeight()), 1))
 }
 
 // applyKeepAlive lets the health checks keep their connections. None of these is old enough to be replaced during a turn.

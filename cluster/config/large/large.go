@@ -53,7 +53,7 @@ func document(hosts, perListener, perPool int) []byte {
 	for i := range groups {
 		fmt.Fprintf(&b, "  - {name: router%d, address: 127.2.%d.%d, asn: 65000, local_asn: 65010, nodes: [n1]}\n", i, i/250, i%250+1)
 	}
-	writeCertificates(&b, hosts)
+	writeCertificates(&b, 0, hosts)
 	b.WriteString("listeners:\n")
 	for i := 0; i*perListener < hosts; i++ {
 		from, to := i*perListener, min(hosts, (i+1)*perListener)
@@ -68,16 +68,21 @@ func document(hosts, perListener, perPool int) []byte {
 			}
 		}
 	}
+	writePools(&b, 0, hosts, perPool)
+	return b.Bytes()
+}
+
+// writePools writes the servers of a range of hosts.
+func writePools(b *bytes.Buffer, from, to, perPool int) {
 	b.WriteString("pools:\n")
-	for h := range hosts {
+	for h := from; h < to; h++ {
 		if h%perPool == 0 {
-			fmt.Fprintf(&b, "  - name: pool%d\n    health_check: {http: /healthz, interval: 2s}\n    servers:\n", h/perPool)
+			fmt.Fprintf(b, "  - name: pool%d\n    health_check: {http: /healthz, interval: 2s}\n    servers:\n", h/perPool)
 		}
 		for s := range each {
-			fmt.Fprintf(&b, "      - {name: s%d, address: %q, weight: 1}\n", h%perPool*each+s, Server(h, s))
+			fmt.Fprintf(b, "      - {name: s%d, address: %q, weight: 1}\n", h%perPool*each+s, Server(h, s))
 		}
 	}
-	return b.Bytes()
 }
 
 // Server returns the address and port of a server of a pool. Both count from 0.
@@ -105,7 +110,7 @@ func WithPath(document []byte, path string) []byte {
 	return bytes.Replace(document, []byte("path: /service/0,"), []byte("path: "+path+","), 1)
 }
 
-func writeCertificates(b *bytes.Buffer, count int) {
+func writeCertificates(b *bytes.Buffer, from, to int) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		panic(err) // does not happen
@@ -116,7 +121,7 @@ func writeCertificates(b *bytes.Buffer, count int) {
 	}
 	private := indented(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
 	b.WriteString("certificates:\n")
-	for i := range count {
+	for i := from; i < to; i++ {
 		of := &x509.Certificate{
 			SerialNumber: big.NewInt(int64(i + 1)), DNSNames: []string{fmt.Sprintf("host%d.example.com", i)},
 			NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0), BasicConstraintsValid: true,

@@ -35,7 +35,7 @@ type Page struct {
 // groups returns the parts of the contents, with their topics in reading order.
 func groups() []struct{ title, topics string } {
 	return []struct{ title, topics string }{
-		{"Getting started", "install concepts labs configuration git recipes"},
+		{"Getting started", "install concepts labs configuration git owners recipes"},
 		{"Traffic", "http tcp-udp pools access certificates waf forwarding postgresql"},
 		{"Network", "routers arp"},
 		{"Operation", "operations sizing monitoring logs dashboard upgrade upgrade-notes security drills campaign"},
