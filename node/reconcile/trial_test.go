@@ -116,9 +116,9 @@ func TestATrialThatCannotBeAppliedIsForgottenAtItsEnd(t *testing.T) {
 	})
 }
 
-// withOwners is a state in which the owners shop, blog and mail try a pool each: on this node for a minute, on all
+// withOwnersTrials is a state in which the owners shop, blog and mail try a pool each: on this node for a minute, on all
 // nodes for an hour, and on another node.
-func withOwners(version, revision uint64, began time.Time) fsm.Desired {
+func withOwnersTrials(version, revision uint64, began time.Time) fsm.Desired {
 	d := nodetest.OneVIP(version, "a")
 	d.Revision = revision
 	d.Snapshot.Config.Owners = []config.Owner{{Name: "blog"}, {Name: "mail"}, {Name: "shop"}}
@@ -158,15 +158,15 @@ func TestEachOwnersTrialHasItsOwnClock(t *testing.T) {
 		}
 		synctest.Wait()
 		began := time.Now()
-		r.Offer(withOwners(1, 4, began))
+		r.Offer(withOwnersTrials(1, 4, began))
 		want(1, "blog", "shop")
 		time.Sleep(30 * time.Second)
-		r.Offer(withOwners(2, 5, began)) // The platform has made a change.
+		r.Offer(withOwnersTrials(2, 5, began)) // The platform has made a change.
 		want(2, "blog", "shop")
 		time.Sleep(31 * time.Second)
 		want(2, "blog")
 		// A version that does not run here is not the one that a restart loads, and does not prolong a trial.
-		broken := withOwners(3, 6, began)
+		broken := withOwnersTrials(3, 6, began)
 		second := broken.Snapshot.Config.Listeners[0]
 		second.Name, second.Port = "second", 81
 		broken.Snapshot.Config.Listeners = append(broken.Snapshot.Config.Listeners, second)
