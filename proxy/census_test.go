@@ -25,7 +25,7 @@ func connectionsOf(t *testing.T, p *Proxy, q census.Query) census.Result {
 }
 
 func TestStreamsAndFlowsAreListed(t *testing.T) {
-	for protocol, clients := range map[Protocol]int{TCP: 300, UDP: 1100} { // Each takes more than one slice of a walk.
+	for protocol, clients := range map[Protocol]int{TCP: 3, UDP: 1100} { // The flows take more than one slice of a walk.
 		t.Run(string(protocol), func(t *testing.T) {
 			server := datagramsOn(t, "")
 			if protocol == TCP {

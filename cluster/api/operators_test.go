@@ -63,7 +63,7 @@ func (h *testCluster) operatorConn(t *testing.T, role string) *grpc.ClientConn {
 
 // Every call that is not listed here needs the role admin, also each new one.
 func TestARoleAllowsSoMuch(t *testing.T) {
-	view := []string{"Get", "Status", "Explain", "ExplainPath", "ExplainRemoval", "CompareRequests", "Routing", "Members", "ListServers", "ListFaults", "ListOperators", "ListCaches", "TopClients", "Activity", "WAFReport", "History", "ListAPITokens", "AuditLog", "GetTrial", "ListCertificates", "GetRegistry", "ListDenied"}
+	view := []string{"Get", "Status", "Explain", "ExplainPath", "ExplainRemoval", "CompareRequests", "Routing", "Members", "ListServers", "ListFaults", "ListOperators", "ListCaches", "TopClients", "Connections", "Logs", "Activity", "WAFReport", "History", "ListAPITokens", "AuditLog", "GetTrial", "ListCertificates", "GetRegistry", "ListDenied"}
 	operate := append([]string{"Drain", "Undrain", "OperateServers", "PurgeCache", "RenewCertificate", "AcceptRemoval", "Deny", "Allow"}, view...)
 	h := newTestCluster(t, "n2")
 	for role, allowed := range map[string][]string{"view": view, "operate": operate} {

@@ -31,6 +31,16 @@ func (a ann) usesDashboard(t *testing.T) {
 	v.click(navigation, "Overview")
 	v.sees(content, "web: b1 is not healthy")
 	v.pictured("overview")
+	v.click(content, "Show the requests")
+	v.sees(content, "web/b1")
+	v.sees(content, "GET 198.51.100.1/")
+	v.pictured("log")
+	held := a.hold(1)[0]
+	v.click(navigation, "Connections")
+	v.sees(content, held.LocalAddr().String())
+	v.pictured("connections")
+	_ = held.Close() // A drain would wait for it.
+	v.click(navigation, "Overview")
 	v.click(content, "in the last minute")
 	const server = `@data-server="web/b1"`
 	v.sees(server, "down")

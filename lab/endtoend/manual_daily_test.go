@@ -23,6 +23,7 @@ func (r *reader) worksEveryDay() {
 		_, err := r.attempt("n1", r.command("pharos top clients"), "10.0.31.2")
 		return err
 	})
+	r.look("n1", "pharos connections", "Total: ")
 	r.manual.values["NODE"] = "n2"
 	for _, undrain := range []string{r.command("pharos undrain n2"), r.manual.command(r.t, "reasons", "pharos undrain NODE")} {
 		r.enter("n1", "pharos drain n2")

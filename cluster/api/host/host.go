@@ -5,6 +5,7 @@ import (
 	"context"
 	"iter"
 	"log/slog"
+	"net/netip"
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/inquiry"
@@ -97,6 +98,8 @@ type Node interface {
 	Caches() []*pharosv1.CacheStatus
 	// Clients returns who causes the most load on the node now: for one owner or, if that is empty, for all.
 	Clients(owner string) []*pharosv1.ClientLoad
+	// Connections returns the node's open connections.
+	Connections(context.Context, ConnectionQuery) (*pharosv1.ConnectionsResponse, error)
 	// Activity returns what the node has done recently.
 	Activity(request *pharosv1.ActivityRequest) *pharosv1.NodeActivityResponse
 	// Logs searches the node's recent requests. It leaves out the node's name, and the messages of gaps.
@@ -112,4 +115,11 @@ type Node interface {
 	// PurgeCache removes responses from the node's caches, and returns how many there were, and
 	// how many bytes they took.
 	PurgeCache(request *pharosv1.PurgeCacheRequest) (entries, bytes int64)
+}
+
+// ConnectionQuery is a valid ConnectionsRequest. An empty field matches all connections.
+type ConnectionQuery struct {
+	Client                        netip.Prefix
+	Owner, Listener, Pool, Server string
+	Limit                         int // at least 1
 }

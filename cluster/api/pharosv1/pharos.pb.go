@@ -11281,6 +11281,410 @@ func (x *Denial) GetLeft() *durationpb.Duration {
 	return nil
 }
 
+// ConnectionsRequest says which connections are wanted. A field that is not set matches all.
+type ConnectionsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Client        string                 `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"` // an address or a network; it also matches forwarded_for
+	Listener      string                 `protobuf:"bytes,2,opt,name=listener,proto3" json:"listener,omitempty"`
+	Pool          string                 `protobuf:"bytes,3,opt,name=pool,proto3" json:"pool,omitempty"`
+	Server        string                 `protobuf:"bytes,4,opt,name=server,proto3" json:"server,omitempty"` // SERVER or POOL/SERVER
+	Node          string                 `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
+	Owner         string                 `protobuf:"bytes,6,opt,name=owner,proto3" json:"owner,omitempty"`  // on a shared listener, only connections with a request in flight on one of this owner's routes
+	Limit         int32                  `protobuf:"varint,7,opt,name=limit,proto3" json:"limit,omitempty"` // how many to list, up to 10000; 0: 100
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConnectionsRequest) Reset() {
+	*x = ConnectionsRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConnectionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConnectionsRequest) ProtoMessage() {}
+
+func (x *ConnectionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConnectionsRequest.ProtoReflect.Descriptor instead.
+func (*ConnectionsRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{158}
+}
+
+func (x *ConnectionsRequest) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *ConnectionsRequest) GetListener() string {
+	if x != nil {
+		return x.Listener
+	}
+	return ""
+}
+
+func (x *ConnectionsRequest) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *ConnectionsRequest) GetServer() string {
+	if x != nil {
+		return x.Server
+	}
+	return ""
+}
+
+func (x *ConnectionsRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ConnectionsRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *ConnectionsRequest) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type ConnectionsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Connections   []*Connection          `protobuf:"bytes,1,rep,name=connections,proto3" json:"connections,omitempty"` // the oldest first
+	Total         uint64                 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`            // how many match, whatever the limit is
+	Unlisted      []*UnlistedConnections `protobuf:"bytes,3,rep,name=unlisted,proto3" json:"unlisted,omitempty"`
+	Unasked       []*Unasked             `protobuf:"bytes,4,rep,name=unasked,proto3" json:"unasked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConnectionsResponse) Reset() {
+	*x = ConnectionsResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConnectionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConnectionsResponse) ProtoMessage() {}
+
+func (x *ConnectionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConnectionsResponse.ProtoReflect.Descriptor instead.
+func (*ConnectionsResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{159}
+}
+
+func (x *ConnectionsResponse) GetConnections() []*Connection {
+	if x != nil {
+		return x.Connections
+	}
+	return nil
+}
+
+func (x *ConnectionsResponse) GetTotal() uint64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *ConnectionsResponse) GetUnlisted() []*UnlistedConnections {
+	if x != nil {
+		return x.Unlisted
+	}
+	return nil
+}
+
+func (x *ConnectionsResponse) GetUnasked() []*Unasked {
+	if x != nil {
+		return x.Unasked
+	}
+	return nil
+}
+
+// Connection is a client's connection or UDP flow. With HTTP, the state, owner, route, pool and server are those of the
+// oldest matching request in flight.
+type Connection struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Client        string                 `protobuf:"bytes,2,opt,name=client,proto3" json:"client,omitempty"`                                 // the address and the port
+	ForwardedFor  string                 `protobuf:"bytes,3,opt,name=forwarded_for,json=forwardedFor,proto3" json:"forwarded_for,omitempty"` // the client for which a trusted proxy has sent the request
+	Owner         string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
+	Listener      string                 `protobuf:"bytes,5,opt,name=listener,proto3" json:"listener,omitempty"`
+	Protocol      string                 `protobuf:"bytes,6,opt,name=protocol,proto3" json:"protocol,omitempty"` // HTTP/1.0, HTTP/1.1, HTTP/2.0, websocket, tcp, tls or udp
+	Tls           bool                   `protobuf:"varint,7,opt,name=tls,proto3" json:"tls,omitempty"`          // the node terminates TLS
+	State         string                 `protobuf:"bytes,8,opt,name=state,proto3" json:"state,omitempty"`       // opening, idle, queued, connecting, waiting, responding, open or closing
+	Age           *durationpb.Duration   `protobuf:"bytes,9,opt,name=age,proto3" json:"age,omitempty"`           // absent if the kernel forwards it
+	Route         string                 `protobuf:"bytes,10,opt,name=route,proto3" json:"route,omitempty"`
+	Pool          string                 `protobuf:"bytes,11,opt,name=pool,proto3" json:"pool,omitempty"`
+	Server        string                 `protobuf:"bytes,12,opt,name=server,proto3" json:"server,omitempty"`
+	Requests      uint32                 `protobuf:"varint,13,opt,name=requests,proto3" json:"requests,omitempty"`                       // the matching HTTP requests in flight
+	BytesIn       *uint64                `protobuf:"varint,14,opt,name=bytes_in,json=bytesIn,proto3,oneof" json:"bytes_in,omitempty"`    // from the client; with HTTP, the bodies of those requests; absent if unknown
+	BytesOut      *uint64                `protobuf:"varint,15,opt,name=bytes_out,json=bytesOut,proto3,oneof" json:"bytes_out,omitempty"` // to the client, likewise
+	Kernel        bool                   `protobuf:"varint,16,opt,name=kernel,proto3" json:"kernel,omitempty"`                           // the kernel forwards it
+	OldProcess    bool                   `protobuf:"varint,17,opt,name=old_process,json=oldProcess,proto3" json:"old_process,omitempty"` // a process from before an upgrade still serves it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Connection) Reset() {
+	*x = Connection{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Connection) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Connection) ProtoMessage() {}
+
+func (x *Connection) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Connection.ProtoReflect.Descriptor instead.
+func (*Connection) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{160}
+}
+
+func (x *Connection) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Connection) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *Connection) GetForwardedFor() string {
+	if x != nil {
+		return x.ForwardedFor
+	}
+	return ""
+}
+
+func (x *Connection) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *Connection) GetListener() string {
+	if x != nil {
+		return x.Listener
+	}
+	return ""
+}
+
+func (x *Connection) GetProtocol() string {
+	if x != nil {
+		return x.Protocol
+	}
+	return ""
+}
+
+func (x *Connection) GetTls() bool {
+	if x != nil {
+		return x.Tls
+	}
+	return false
+}
+
+func (x *Connection) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *Connection) GetAge() *durationpb.Duration {
+	if x != nil {
+		return x.Age
+	}
+	return nil
+}
+
+func (x *Connection) GetRoute() string {
+	if x != nil {
+		return x.Route
+	}
+	return ""
+}
+
+func (x *Connection) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *Connection) GetServer() string {
+	if x != nil {
+		return x.Server
+	}
+	return ""
+}
+
+func (x *Connection) GetRequests() uint32 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *Connection) GetBytesIn() uint64 {
+	if x != nil && x.BytesIn != nil {
+		return *x.BytesIn
+	}
+	return 0
+}
+
+func (x *Connection) GetBytesOut() uint64 {
+	if x != nil && x.BytesOut != nil {
+		return *x.BytesOut
+	}
+	return 0
+}
+
+func (x *Connection) GetKernel() bool {
+	if x != nil {
+		return x.Kernel
+	}
+	return false
+}
+
+func (x *Connection) GetOldProcess() bool {
+	if x != nil {
+		return x.OldProcess
+	}
+	return false
+}
+
+// UnlistedConnections are connections that a node can neither list nor filter. They are not in the total.
+type UnlistedConnections struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`   // opening, as in a TLS handshake, or old_process, if that is of the previous release or does not answer
+	Count         uint64                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`    // 0 if the request names an owner
+	Message       string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"` // the same as a sentence
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnlistedConnections) Reset() {
+	*x = UnlistedConnections{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnlistedConnections) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnlistedConnections) ProtoMessage() {}
+
+func (x *UnlistedConnections) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnlistedConnections.ProtoReflect.Descriptor instead.
+func (*UnlistedConnections) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{161}
+}
+
+func (x *UnlistedConnections) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *UnlistedConnections) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *UnlistedConnections) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *UnlistedConnections) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
 type TopClientsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`    // empty: of all
@@ -11293,7 +11697,7 @@ type TopClientsRequest struct {
 
 func (x *TopClientsRequest) Reset() {
 	*x = TopClientsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11305,7 +11709,7 @@ func (x *TopClientsRequest) String() string {
 func (*TopClientsRequest) ProtoMessage() {}
 
 func (x *TopClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11318,7 +11722,7 @@ func (x *TopClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopClientsRequest.ProtoReflect.Descriptor instead.
 func (*TopClientsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{158}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *TopClientsRequest) GetNode() string {
@@ -11359,7 +11763,7 @@ type TopClientsResponse struct {
 
 func (x *TopClientsResponse) Reset() {
 	*x = TopClientsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11371,7 +11775,7 @@ func (x *TopClientsResponse) String() string {
 func (*TopClientsResponse) ProtoMessage() {}
 
 func (x *TopClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11384,7 +11788,7 @@ func (x *TopClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopClientsResponse.ProtoReflect.Descriptor instead.
 func (*TopClientsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{159}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *TopClientsResponse) GetClients() []*ClientLoad {
@@ -11410,7 +11814,7 @@ type NodeClientsResponse struct {
 
 func (x *NodeClientsResponse) Reset() {
 	*x = NodeClientsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11422,7 +11826,7 @@ func (x *NodeClientsResponse) String() string {
 func (*NodeClientsResponse) ProtoMessage() {}
 
 func (x *NodeClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11435,7 +11839,7 @@ func (x *NodeClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeClientsResponse.ProtoReflect.Descriptor instead.
 func (*NodeClientsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{160}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *NodeClientsResponse) GetClients() []*ClientLoad {
@@ -11460,7 +11864,7 @@ type ClientLoad struct {
 
 func (x *ClientLoad) Reset() {
 	*x = ClientLoad{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11472,7 +11876,7 @@ func (x *ClientLoad) String() string {
 func (*ClientLoad) ProtoMessage() {}
 
 func (x *ClientLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11485,7 +11889,7 @@ func (x *ClientLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientLoad.ProtoReflect.Descriptor instead.
 func (*ClientLoad) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{161}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *ClientLoad) GetClient() string {
@@ -11551,7 +11955,7 @@ type ActivityRequest struct {
 
 func (x *ActivityRequest) Reset() {
 	*x = ActivityRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11563,7 +11967,7 @@ func (x *ActivityRequest) String() string {
 func (*ActivityRequest) ProtoMessage() {}
 
 func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11576,7 +11980,7 @@ func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityRequest.ProtoReflect.Descriptor instead.
 func (*ActivityRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{162}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ActivityRequest) GetNode() string {
@@ -11653,7 +12057,7 @@ type ActivityResponse struct {
 
 func (x *ActivityResponse) Reset() {
 	*x = ActivityResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11665,7 +12069,7 @@ func (x *ActivityResponse) String() string {
 func (*ActivityResponse) ProtoMessage() {}
 
 func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11678,7 +12082,7 @@ func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityResponse.ProtoReflect.Descriptor instead.
 func (*ActivityResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{163}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ActivityResponse) GetActivities() []*Activity {
@@ -11717,7 +12121,7 @@ type Activity struct {
 
 func (x *Activity) Reset() {
 	*x = Activity{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11729,7 +12133,7 @@ func (x *Activity) String() string {
 func (*Activity) ProtoMessage() {}
 
 func (x *Activity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11742,7 +12146,7 @@ func (x *Activity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Activity.ProtoReflect.Descriptor instead.
 func (*Activity) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{164}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *Activity) GetName() string {
@@ -11787,7 +12191,7 @@ type NodeFigures struct {
 
 func (x *NodeFigures) Reset() {
 	*x = NodeFigures{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11799,7 +12203,7 @@ func (x *NodeFigures) String() string {
 func (*NodeFigures) ProtoMessage() {}
 
 func (x *NodeFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11812,7 +12216,7 @@ func (x *NodeFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFigures.ProtoReflect.Descriptor instead.
 func (*NodeFigures) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{165}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *NodeFigures) GetNode() string {
@@ -11861,7 +12265,7 @@ type ActivityMoment struct {
 
 func (x *ActivityMoment) Reset() {
 	*x = ActivityMoment{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11873,7 +12277,7 @@ func (x *ActivityMoment) String() string {
 func (*ActivityMoment) ProtoMessage() {}
 
 func (x *ActivityMoment) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11886,7 +12290,7 @@ func (x *ActivityMoment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityMoment.ProtoReflect.Descriptor instead.
 func (*ActivityMoment) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{166}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ActivityMoment) GetTime() *timestamppb.Timestamp {
@@ -11936,7 +12340,7 @@ type ActivityFigures struct {
 
 func (x *ActivityFigures) Reset() {
 	*x = ActivityFigures{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11948,7 +12352,7 @@ func (x *ActivityFigures) String() string {
 func (*ActivityFigures) ProtoMessage() {}
 
 func (x *ActivityFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11961,7 +12365,7 @@ func (x *ActivityFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityFigures.ProtoReflect.Descriptor instead.
 func (*ActivityFigures) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{167}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ActivityFigures) GetRequests() float64 {
@@ -12053,7 +12457,7 @@ type NodeActivityResponse struct {
 
 func (x *NodeActivityResponse) Reset() {
 	*x = NodeActivityResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12065,7 +12469,7 @@ func (x *NodeActivityResponse) String() string {
 func (*NodeActivityResponse) ProtoMessage() {}
 
 func (x *NodeActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12078,7 +12482,7 @@ func (x *NodeActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivityResponse.ProtoReflect.Descriptor instead.
 func (*NodeActivityResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{168}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *NodeActivityResponse) GetLasted() *durationpb.Duration {
@@ -12119,7 +12523,7 @@ type ActivitySpan struct {
 
 func (x *ActivitySpan) Reset() {
 	*x = ActivitySpan{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12131,7 +12535,7 @@ func (x *ActivitySpan) String() string {
 func (*ActivitySpan) ProtoMessage() {}
 
 func (x *ActivitySpan) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12144,7 +12548,7 @@ func (x *ActivitySpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivitySpan.ProtoReflect.Descriptor instead.
 func (*ActivitySpan) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{169}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *ActivitySpan) GetTime() *timestamppb.Timestamp {
@@ -12176,7 +12580,7 @@ type NodeActivity struct {
 
 func (x *NodeActivity) Reset() {
 	*x = NodeActivity{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12188,7 +12592,7 @@ func (x *NodeActivity) String() string {
 func (*NodeActivity) ProtoMessage() {}
 
 func (x *NodeActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12201,7 +12605,7 @@ func (x *NodeActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivity.ProtoReflect.Descriptor instead.
 func (*NodeActivity) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{170}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *NodeActivity) GetName() string {
@@ -12269,7 +12673,7 @@ type ActivityCounts struct {
 
 func (x *ActivityCounts) Reset() {
 	*x = ActivityCounts{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12281,7 +12685,7 @@ func (x *ActivityCounts) String() string {
 func (*ActivityCounts) ProtoMessage() {}
 
 func (x *ActivityCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12294,7 +12698,7 @@ func (x *ActivityCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityCounts.ProtoReflect.Descriptor instead.
 func (*ActivityCounts) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{171}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *ActivityCounts) GetRequests() uint64 {
@@ -12363,7 +12767,7 @@ type ListCachesRequest struct {
 
 func (x *ListCachesRequest) Reset() {
 	*x = ListCachesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12375,7 +12779,7 @@ func (x *ListCachesRequest) String() string {
 func (*ListCachesRequest) ProtoMessage() {}
 
 func (x *ListCachesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12388,7 +12792,7 @@ func (x *ListCachesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCachesRequest.ProtoReflect.Descriptor instead.
 func (*ListCachesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{172}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *ListCachesRequest) GetNode() string {
@@ -12415,7 +12819,7 @@ type ListCachesResponse struct {
 
 func (x *ListCachesResponse) Reset() {
 	*x = ListCachesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12427,7 +12831,7 @@ func (x *ListCachesResponse) String() string {
 func (*ListCachesResponse) ProtoMessage() {}
 
 func (x *ListCachesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12440,7 +12844,7 @@ func (x *ListCachesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCachesResponse.ProtoReflect.Descriptor instead.
 func (*ListCachesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{173}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *ListCachesResponse) GetNodes() []*NodeCachesResponse {
@@ -12467,7 +12871,7 @@ type NodeCachesResponse struct {
 
 func (x *NodeCachesResponse) Reset() {
 	*x = NodeCachesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12479,7 +12883,7 @@ func (x *NodeCachesResponse) String() string {
 func (*NodeCachesResponse) ProtoMessage() {}
 
 func (x *NodeCachesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12492,7 +12896,7 @@ func (x *NodeCachesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCachesResponse.ProtoReflect.Descriptor instead.
 func (*NodeCachesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{174}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *NodeCachesResponse) GetNode() string {
@@ -12526,7 +12930,7 @@ type CacheStatus struct {
 
 func (x *CacheStatus) Reset() {
 	*x = CacheStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12538,7 +12942,7 @@ func (x *CacheStatus) String() string {
 func (*CacheStatus) ProtoMessage() {}
 
 func (x *CacheStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12551,7 +12955,7 @@ func (x *CacheStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheStatus.ProtoReflect.Descriptor instead.
 func (*CacheStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{175}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *CacheStatus) GetListener() string {
@@ -12608,7 +13012,7 @@ type WAFReportRequest struct {
 
 func (x *WAFReportRequest) Reset() {
 	*x = WAFReportRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12620,7 +13024,7 @@ func (x *WAFReportRequest) String() string {
 func (*WAFReportRequest) ProtoMessage() {}
 
 func (x *WAFReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12633,7 +13037,7 @@ func (x *WAFReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFReportRequest.ProtoReflect.Descriptor instead.
 func (*WAFReportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{176}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *WAFReportRequest) GetNode() string {
@@ -12667,7 +13071,7 @@ type WAFReportResponse struct {
 
 func (x *WAFReportResponse) Reset() {
 	*x = WAFReportResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12679,7 +13083,7 @@ func (x *WAFReportResponse) String() string {
 func (*WAFReportResponse) ProtoMessage() {}
 
 func (x *WAFReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12692,7 +13096,7 @@ func (x *WAFReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFReportResponse.ProtoReflect.Descriptor instead.
 func (*WAFReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{177}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *WAFReportResponse) GetNodes() []*NodeWAFReportResponse {
@@ -12720,7 +13124,7 @@ type NodeWAFReportResponse struct {
 
 func (x *NodeWAFReportResponse) Reset() {
 	*x = NodeWAFReportResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12732,7 +13136,7 @@ func (x *NodeWAFReportResponse) String() string {
 func (*NodeWAFReportResponse) ProtoMessage() {}
 
 func (x *NodeWAFReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12745,7 +13149,7 @@ func (x *NodeWAFReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeWAFReportResponse.ProtoReflect.Descriptor instead.
 func (*NodeWAFReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{178}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *NodeWAFReportResponse) GetNode() string {
@@ -12786,7 +13190,7 @@ type WAFFinding struct {
 
 func (x *WAFFinding) Reset() {
 	*x = WAFFinding{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12798,7 +13202,7 @@ func (x *WAFFinding) String() string {
 func (*WAFFinding) ProtoMessage() {}
 
 func (x *WAFFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12811,7 +13215,7 @@ func (x *WAFFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFFinding.ProtoReflect.Descriptor instead.
 func (*WAFFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{179}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *WAFFinding) GetListener() string {
@@ -12921,7 +13325,7 @@ type PurgeCacheRequest struct {
 
 func (x *PurgeCacheRequest) Reset() {
 	*x = PurgeCacheRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12933,7 +13337,7 @@ func (x *PurgeCacheRequest) String() string {
 func (*PurgeCacheRequest) ProtoMessage() {}
 
 func (x *PurgeCacheRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12946,7 +13350,7 @@ func (x *PurgeCacheRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeCacheRequest.ProtoReflect.Descriptor instead.
 func (*PurgeCacheRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{180}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *PurgeCacheRequest) GetListener() string {
@@ -13008,7 +13412,7 @@ type PurgeCacheResponse struct {
 
 func (x *PurgeCacheResponse) Reset() {
 	*x = PurgeCacheResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13020,7 +13424,7 @@ func (x *PurgeCacheResponse) String() string {
 func (*PurgeCacheResponse) ProtoMessage() {}
 
 func (x *PurgeCacheResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13033,7 +13437,7 @@ func (x *PurgeCacheResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeCacheResponse.ProtoReflect.Descriptor instead.
 func (*PurgeCacheResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{181}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *PurgeCacheResponse) GetNodes() []*NodePurgeResponse {
@@ -13061,7 +13465,7 @@ type NodePurgeResponse struct {
 
 func (x *NodePurgeResponse) Reset() {
 	*x = NodePurgeResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13073,7 +13477,7 @@ func (x *NodePurgeResponse) String() string {
 func (*NodePurgeResponse) ProtoMessage() {}
 
 func (x *NodePurgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13086,7 +13490,7 @@ func (x *NodePurgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePurgeResponse.ProtoReflect.Descriptor instead.
 func (*NodePurgeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{182}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *NodePurgeResponse) GetNode() string {
@@ -13128,7 +13532,7 @@ type ExplainPathRequest struct {
 
 func (x *ExplainPathRequest) Reset() {
 	*x = ExplainPathRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13140,7 +13544,7 @@ func (x *ExplainPathRequest) String() string {
 func (*ExplainPathRequest) ProtoMessage() {}
 
 func (x *ExplainPathRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13153,7 +13557,7 @@ func (x *ExplainPathRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPathRequest.ProtoReflect.Descriptor instead.
 func (*ExplainPathRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{183}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *ExplainPathRequest) GetUrl() string {
@@ -13215,7 +13619,7 @@ type ExplainPathResponse struct {
 
 func (x *ExplainPathResponse) Reset() {
 	*x = ExplainPathResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13227,7 +13631,7 @@ func (x *ExplainPathResponse) String() string {
 func (*ExplainPathResponse) ProtoMessage() {}
 
 func (x *ExplainPathResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13240,7 +13644,7 @@ func (x *ExplainPathResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPathResponse.ProtoReflect.Descriptor instead.
 func (*ExplainPathResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{184}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *ExplainPathResponse) GetNodes() []*PathExplanation {
@@ -13293,7 +13697,7 @@ type PathExplanation struct {
 
 func (x *PathExplanation) Reset() {
 	*x = PathExplanation{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13305,7 +13709,7 @@ func (x *PathExplanation) String() string {
 func (*PathExplanation) ProtoMessage() {}
 
 func (x *PathExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13318,7 +13722,7 @@ func (x *PathExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathExplanation.ProtoReflect.Descriptor instead.
 func (*PathExplanation) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{185}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *PathExplanation) GetNode() string {
@@ -13508,7 +13912,7 @@ type RouteLook struct {
 
 func (x *RouteLook) Reset() {
 	*x = RouteLook{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13520,7 +13924,7 @@ func (x *RouteLook) String() string {
 func (*RouteLook) ProtoMessage() {}
 
 func (x *RouteLook) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13533,7 +13937,7 @@ func (x *RouteLook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteLook.ProtoReflect.Descriptor instead.
 func (*RouteLook) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{186}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *RouteLook) GetRoute() string {
@@ -13570,7 +13974,7 @@ type StepLook struct {
 
 func (x *StepLook) Reset() {
 	*x = StepLook{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13582,7 +13986,7 @@ func (x *StepLook) String() string {
 func (*StepLook) ProtoMessage() {}
 
 func (x *StepLook) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13595,7 +13999,7 @@ func (x *StepLook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepLook.ProtoReflect.Descriptor instead.
 func (*StepLook) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{187}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *StepLook) GetStep() string {
@@ -13636,7 +14040,7 @@ type PathPool struct {
 
 func (x *PathPool) Reset() {
 	*x = PathPool{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13648,7 +14052,7 @@ func (x *PathPool) String() string {
 func (*PathPool) ProtoMessage() {}
 
 func (x *PathPool) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13661,7 +14065,7 @@ func (x *PathPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathPool.ProtoReflect.Descriptor instead.
 func (*PathPool) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{188}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *PathPool) GetPool() string {
@@ -13690,7 +14094,7 @@ type PathServer struct {
 
 func (x *PathServer) Reset() {
 	*x = PathServer{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13702,7 +14106,7 @@ func (x *PathServer) String() string {
 func (*PathServer) ProtoMessage() {}
 
 func (x *PathServer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13715,7 +14119,7 @@ func (x *PathServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathServer.ProtoReflect.Descriptor instead.
 func (*PathServer) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{189}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *PathServer) GetName() string {
@@ -13760,7 +14164,7 @@ type CompareRequestsRequest struct {
 
 func (x *CompareRequestsRequest) Reset() {
 	*x = CompareRequestsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13772,7 +14176,7 @@ func (x *CompareRequestsRequest) String() string {
 func (*CompareRequestsRequest) ProtoMessage() {}
 
 func (x *CompareRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13785,7 +14189,7 @@ func (x *CompareRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequestsRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{190}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *CompareRequestsRequest) GetFile() string {
@@ -13834,7 +14238,7 @@ type CompareRequestsResponse struct {
 
 func (x *CompareRequestsResponse) Reset() {
 	*x = CompareRequestsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13846,7 +14250,7 @@ func (x *CompareRequestsResponse) String() string {
 func (*CompareRequestsResponse) ProtoMessage() {}
 
 func (x *CompareRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13859,7 +14263,7 @@ func (x *CompareRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequestsResponse.ProtoReflect.Descriptor instead.
 func (*CompareRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{191}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *CompareRequestsResponse) GetMoves() []*RequestMove {
@@ -13901,7 +14305,7 @@ type RequestMove struct {
 
 func (x *RequestMove) Reset() {
 	*x = RequestMove{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13913,7 +14317,7 @@ func (x *RequestMove) String() string {
 func (*RequestMove) ProtoMessage() {}
 
 func (x *RequestMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13926,7 +14330,7 @@ func (x *RequestMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestMove.ProtoReflect.Descriptor instead.
 func (*RequestMove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{192}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *RequestMove) GetMethod() string {
@@ -13999,7 +14403,7 @@ type RequestDestination struct {
 
 func (x *RequestDestination) Reset() {
 	*x = RequestDestination{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14011,7 +14415,7 @@ func (x *RequestDestination) String() string {
 func (*RequestDestination) ProtoMessage() {}
 
 func (x *RequestDestination) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14024,7 +14428,7 @@ func (x *RequestDestination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestDestination.ProtoReflect.Descriptor instead.
 func (*RequestDestination) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{193}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *RequestDestination) GetListener() string {
@@ -14080,7 +14484,7 @@ type NodeRequestsRequest struct {
 
 func (x *NodeRequestsRequest) Reset() {
 	*x = NodeRequestsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14092,7 +14496,7 @@ func (x *NodeRequestsRequest) String() string {
 func (*NodeRequestsRequest) ProtoMessage() {}
 
 func (x *NodeRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14105,7 +14509,7 @@ func (x *NodeRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestsRequest.ProtoReflect.Descriptor instead.
 func (*NodeRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{194}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *NodeRequestsRequest) GetNode() string {
@@ -14139,7 +14543,7 @@ type NodeRequestsResponse struct {
 
 func (x *NodeRequestsResponse) Reset() {
 	*x = NodeRequestsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14151,7 +14555,7 @@ func (x *NodeRequestsResponse) String() string {
 func (*NodeRequestsResponse) ProtoMessage() {}
 
 func (x *NodeRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14164,7 +14568,7 @@ func (x *NodeRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestsResponse.ProtoReflect.Descriptor instead.
 func (*NodeRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{195}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *NodeRequestsResponse) GetMoves() []*RequestMove {
@@ -15117,7 +15521,49 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\acomment\x18\x03 \x01(\tR\acomment\x120\n" +
 	"\x05since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
 	"\x05until\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12-\n" +
-	"\x04left\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x04left\"c\n" +
+	"\x04left\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x04left\"\xb4\x01\n" +
+	"\x12ConnectionsRequest\x12\x16\n" +
+	"\x06client\x18\x01 \x01(\tR\x06client\x12\x1a\n" +
+	"\blistener\x18\x02 \x01(\tR\blistener\x12\x12\n" +
+	"\x04pool\x18\x03 \x01(\tR\x04pool\x12\x16\n" +
+	"\x06server\x18\x04 \x01(\tR\x06server\x12\x12\n" +
+	"\x04node\x18\x05 \x01(\tR\x04node\x12\x14\n" +
+	"\x05owner\x18\x06 \x01(\tR\x05owner\x12\x14\n" +
+	"\x05limit\x18\a \x01(\x05R\x05limit\"\xce\x01\n" +
+	"\x13ConnectionsResponse\x127\n" +
+	"\vconnections\x18\x01 \x03(\v2\x15.pharos.v1.ConnectionR\vconnections\x12\x14\n" +
+	"\x05total\x18\x02 \x01(\x04R\x05total\x12:\n" +
+	"\bunlisted\x18\x03 \x03(\v2\x1e.pharos.v1.UnlistedConnectionsR\bunlisted\x12,\n" +
+	"\aunasked\x18\x04 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\"\xf4\x03\n" +
+	"\n" +
+	"Connection\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
+	"\x06client\x18\x02 \x01(\tR\x06client\x12#\n" +
+	"\rforwarded_for\x18\x03 \x01(\tR\fforwardedFor\x12\x14\n" +
+	"\x05owner\x18\x04 \x01(\tR\x05owner\x12\x1a\n" +
+	"\blistener\x18\x05 \x01(\tR\blistener\x12\x1a\n" +
+	"\bprotocol\x18\x06 \x01(\tR\bprotocol\x12\x10\n" +
+	"\x03tls\x18\a \x01(\bR\x03tls\x12\x14\n" +
+	"\x05state\x18\b \x01(\tR\x05state\x12+\n" +
+	"\x03age\x18\t \x01(\v2\x19.google.protobuf.DurationR\x03age\x12\x14\n" +
+	"\x05route\x18\n" +
+	" \x01(\tR\x05route\x12\x12\n" +
+	"\x04pool\x18\v \x01(\tR\x04pool\x12\x16\n" +
+	"\x06server\x18\f \x01(\tR\x06server\x12\x1a\n" +
+	"\brequests\x18\r \x01(\rR\brequests\x12\x1e\n" +
+	"\bbytes_in\x18\x0e \x01(\x04H\x00R\abytesIn\x88\x01\x01\x12 \n" +
+	"\tbytes_out\x18\x0f \x01(\x04H\x01R\bbytesOut\x88\x01\x01\x12\x16\n" +
+	"\x06kernel\x18\x10 \x01(\bR\x06kernel\x12\x1f\n" +
+	"\vold_process\x18\x11 \x01(\bR\n" +
+	"oldProcessB\v\n" +
+	"\t_bytes_inB\f\n" +
+	"\n" +
+	"_bytes_out\"q\n" +
+	"\x13UnlistedConnections\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\x04R\x05count\x12\x18\n" +
+	"\amessage\x18\x04 \x01(\tR\amessage\"c\n" +
 	"\x11TopClientsRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\tR\x02by\x12\x14\n" +
@@ -15358,7 +15804,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\"`\n" +
 	"\x14NodeRequestsResponse\x12,\n" +
 	"\x05moves\x18\x01 \x03(\v2\x16.pharos.v1.RequestMoveR\x05moves\x12\x1a\n" +
-	"\brequests\x18\x02 \x01(\x04R\brequests2\xa3\x1c\n" +
+	"\brequests\x18\x02 \x01(\x04R\brequests2\xf1\x1c\n" +
 	"\aControl\x12:\n" +
 	"\x05Apply\x12\x17.pharos.v1.ApplyRequest\x1a\x18.pharos.v1.ApplyResponse\x126\n" +
 	"\x03Set\x12\x15.pharos.v1.SetRequest\x1a\x18.pharos.v1.ApplyResponse\x124\n" +
@@ -15393,7 +15839,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\vListServers\x12\x1d.pharos.v1.ListServersRequest\x1a\x1e.pharos.v1.ListServersResponse\x12U\n" +
 	"\x0eOperateServers\x12 .pharos.v1.OperateServersRequest\x1a!.pharos.v1.OperateServersResponse\x12I\n" +
 	"\n" +
-	"TopClients\x12\x1c.pharos.v1.TopClientsRequest\x1a\x1d.pharos.v1.TopClientsResponse\x12C\n" +
+	"TopClients\x12\x1c.pharos.v1.TopClientsRequest\x1a\x1d.pharos.v1.TopClientsResponse\x12L\n" +
+	"\vConnections\x12\x1d.pharos.v1.ConnectionsRequest\x1a\x1e.pharos.v1.ConnectionsResponse\x12C\n" +
 	"\bActivity\x12\x1a.pharos.v1.ActivityRequest\x1a\x1b.pharos.v1.ActivityResponse\x127\n" +
 	"\x04Deny\x12\x16.pharos.v1.DenyRequest\x1a\x17.pharos.v1.DenyResponse\x12:\n" +
 	"\x05Allow\x12\x17.pharos.v1.AllowRequest\x1a\x18.pharos.v1.AllowResponse\x12I\n" +
@@ -15418,7 +15865,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"RenewFault\x12\x1c.pharos.v1.RenewFaultRequest\x1a\x16.pharos.v1.FaultStatus\x12D\n" +
 	"\vRevertFault\x12\x1d.pharos.v1.RevertFaultRequest\x1a\x16.pharos.v1.FaultStatus\x12I\n" +
 	"\n" +
-	"ListFaults\x12\x1c.pharos.v1.ListFaultsRequest\x1a\x1d.pharos.v1.ListFaultsResponse2\x97\r\n" +
+	"ListFaults\x12\x1c.pharos.v1.ListFaultsRequest\x1a\x1d.pharos.v1.ListFaultsResponse2\xe9\r\n" +
 	"\x04Peer\x12C\n" +
 	"\bRegister\x12\x1a.pharos.v1.RegisterRequest\x1a\x1b.pharos.v1.RegisterResponse\x12L\n" +
 	"\vWaitApplied\x12\x1d.pharos.v1.WaitAppliedRequest\x1a\x1e.pharos.v1.WaitAppliedResponse\x12=\n" +
@@ -15430,7 +15877,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\tNodeFault\x12\x1b.pharos.v1.NodeFaultRequest\x1a\x16.pharos.v1.FaultStatus\x12F\n" +
 	"\tNodeTrial\x12\x1b.pharos.v1.NodeTrialRequest\x1a\x1c.pharos.v1.NodeTrialResponse\x12R\n" +
 	"\rNodeOperators\x12\x1f.pharos.v1.ListOperatorsRequest\x1a .pharos.v1.ListOperatorsResponse\x12K\n" +
-	"\vNodeClients\x12\x1c.pharos.v1.TopClientsRequest\x1a\x1e.pharos.v1.NodeClientsResponse\x12K\n" +
+	"\vNodeClients\x12\x1c.pharos.v1.TopClientsRequest\x1a\x1e.pharos.v1.NodeClientsResponse\x12P\n" +
+	"\x0fNodeConnections\x12\x1d.pharos.v1.ConnectionsRequest\x1a\x1e.pharos.v1.ConnectionsResponse\x12K\n" +
 	"\fNodeActivity\x12\x1a.pharos.v1.ActivityRequest\x1a\x1f.pharos.v1.NodeActivityResponse\x12E\n" +
 	"\bNodePath\x12\x1d.pharos.v1.ExplainPathRequest\x1a\x1a.pharos.v1.PathExplanation\x12O\n" +
 	"\fNodeRequests\x12\x1e.pharos.v1.NodeRequestsRequest\x1a\x1f.pharos.v1.NodeRequestsResponse\x12I\n" +
@@ -15458,7 +15906,7 @@ func file_cluster_api_pharosv1_pharos_proto_rawDescGZIP() []byte {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescData
 }
 
-var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 200)
+var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 204)
 var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
 	(*Fault)(nil),                     // 0: pharos.v1.Fault
 	(*Faults)(nil),                    // 1: pharos.v1.Faults
@@ -15618,56 +16066,60 @@ var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
 	(*ListDeniedRequest)(nil),         // 155: pharos.v1.ListDeniedRequest
 	(*ListDeniedResponse)(nil),        // 156: pharos.v1.ListDeniedResponse
 	(*Denial)(nil),                    // 157: pharos.v1.Denial
-	(*TopClientsRequest)(nil),         // 158: pharos.v1.TopClientsRequest
-	(*TopClientsResponse)(nil),        // 159: pharos.v1.TopClientsResponse
-	(*NodeClientsResponse)(nil),       // 160: pharos.v1.NodeClientsResponse
-	(*ClientLoad)(nil),                // 161: pharos.v1.ClientLoad
-	(*ActivityRequest)(nil),           // 162: pharos.v1.ActivityRequest
-	(*ActivityResponse)(nil),          // 163: pharos.v1.ActivityResponse
-	(*Activity)(nil),                  // 164: pharos.v1.Activity
-	(*NodeFigures)(nil),               // 165: pharos.v1.NodeFigures
-	(*ActivityMoment)(nil),            // 166: pharos.v1.ActivityMoment
-	(*ActivityFigures)(nil),           // 167: pharos.v1.ActivityFigures
-	(*NodeActivityResponse)(nil),      // 168: pharos.v1.NodeActivityResponse
-	(*ActivitySpan)(nil),              // 169: pharos.v1.ActivitySpan
-	(*NodeActivity)(nil),              // 170: pharos.v1.NodeActivity
-	(*ActivityCounts)(nil),            // 171: pharos.v1.ActivityCounts
-	(*ListCachesRequest)(nil),         // 172: pharos.v1.ListCachesRequest
-	(*ListCachesResponse)(nil),        // 173: pharos.v1.ListCachesResponse
-	(*NodeCachesResponse)(nil),        // 174: pharos.v1.NodeCachesResponse
-	(*CacheStatus)(nil),               // 175: pharos.v1.CacheStatus
-	(*WAFReportRequest)(nil),          // 176: pharos.v1.WAFReportRequest
-	(*WAFReportResponse)(nil),         // 177: pharos.v1.WAFReportResponse
-	(*NodeWAFReportResponse)(nil),     // 178: pharos.v1.NodeWAFReportResponse
-	(*WAFFinding)(nil),                // 179: pharos.v1.WAFFinding
-	(*PurgeCacheRequest)(nil),         // 180: pharos.v1.PurgeCacheRequest
-	(*PurgeCacheResponse)(nil),        // 181: pharos.v1.PurgeCacheResponse
-	(*NodePurgeResponse)(nil),         // 182: pharos.v1.NodePurgeResponse
-	(*ExplainPathRequest)(nil),        // 183: pharos.v1.ExplainPathRequest
-	(*ExplainPathResponse)(nil),       // 184: pharos.v1.ExplainPathResponse
-	(*PathExplanation)(nil),           // 185: pharos.v1.PathExplanation
-	(*RouteLook)(nil),                 // 186: pharos.v1.RouteLook
-	(*StepLook)(nil),                  // 187: pharos.v1.StepLook
-	(*PathPool)(nil),                  // 188: pharos.v1.PathPool
-	(*PathServer)(nil),                // 189: pharos.v1.PathServer
-	(*CompareRequestsRequest)(nil),    // 190: pharos.v1.CompareRequestsRequest
-	(*CompareRequestsResponse)(nil),   // 191: pharos.v1.CompareRequestsResponse
-	(*RequestMove)(nil),               // 192: pharos.v1.RequestMove
-	(*RequestDestination)(nil),        // 193: pharos.v1.RequestDestination
-	(*NodeRequestsRequest)(nil),       // 194: pharos.v1.NodeRequestsRequest
-	(*NodeRequestsResponse)(nil),      // 195: pharos.v1.NodeRequestsResponse
-	nil,                               // 196: pharos.v1.NodeAuditRequest.AfterEntry
-	nil,                               // 197: pharos.v1.NodeAuditResponse.LastEntry
-	nil,                               // 198: pharos.v1.NodeAuditResponse.LinesEntry
-	nil,                               // 199: pharos.v1.KnownCertificates.NodesEntry
-	(*durationpb.Duration)(nil),       // 200: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 201: google.protobuf.Timestamp
+	(*ConnectionsRequest)(nil),        // 158: pharos.v1.ConnectionsRequest
+	(*ConnectionsResponse)(nil),       // 159: pharos.v1.ConnectionsResponse
+	(*Connection)(nil),                // 160: pharos.v1.Connection
+	(*UnlistedConnections)(nil),       // 161: pharos.v1.UnlistedConnections
+	(*TopClientsRequest)(nil),         // 162: pharos.v1.TopClientsRequest
+	(*TopClientsResponse)(nil),        // 163: pharos.v1.TopClientsResponse
+	(*NodeClientsResponse)(nil),       // 164: pharos.v1.NodeClientsResponse
+	(*ClientLoad)(nil),                // 165: pharos.v1.ClientLoad
+	(*ActivityRequest)(nil),           // 166: pharos.v1.ActivityRequest
+	(*ActivityResponse)(nil),          // 167: pharos.v1.ActivityResponse
+	(*Activity)(nil),                  // 168: pharos.v1.Activity
+	(*NodeFigures)(nil),               // 169: pharos.v1.NodeFigures
+	(*ActivityMoment)(nil),            // 170: pharos.v1.ActivityMoment
+	(*ActivityFigures)(nil),           // 171: pharos.v1.ActivityFigures
+	(*NodeActivityResponse)(nil),      // 172: pharos.v1.NodeActivityResponse
+	(*ActivitySpan)(nil),              // 173: pharos.v1.ActivitySpan
+	(*NodeActivity)(nil),              // 174: pharos.v1.NodeActivity
+	(*ActivityCounts)(nil),            // 175: pharos.v1.ActivityCounts
+	(*ListCachesRequest)(nil),         // 176: pharos.v1.ListCachesRequest
+	(*ListCachesResponse)(nil),        // 177: pharos.v1.ListCachesResponse
+	(*NodeCachesResponse)(nil),        // 178: pharos.v1.NodeCachesResponse
+	(*CacheStatus)(nil),               // 179: pharos.v1.CacheStatus
+	(*WAFReportRequest)(nil),          // 180: pharos.v1.WAFReportRequest
+	(*WAFReportResponse)(nil),         // 181: pharos.v1.WAFReportResponse
+	(*NodeWAFReportResponse)(nil),     // 182: pharos.v1.NodeWAFReportResponse
+	(*WAFFinding)(nil),                // 183: pharos.v1.WAFFinding
+	(*PurgeCacheRequest)(nil),         // 184: pharos.v1.PurgeCacheRequest
+	(*PurgeCacheResponse)(nil),        // 185: pharos.v1.PurgeCacheResponse
+	(*NodePurgeResponse)(nil),         // 186: pharos.v1.NodePurgeResponse
+	(*ExplainPathRequest)(nil),        // 187: pharos.v1.ExplainPathRequest
+	(*ExplainPathResponse)(nil),       // 188: pharos.v1.ExplainPathResponse
+	(*PathExplanation)(nil),           // 189: pharos.v1.PathExplanation
+	(*RouteLook)(nil),                 // 190: pharos.v1.RouteLook
+	(*StepLook)(nil),                  // 191: pharos.v1.StepLook
+	(*PathPool)(nil),                  // 192: pharos.v1.PathPool
+	(*PathServer)(nil),                // 193: pharos.v1.PathServer
+	(*CompareRequestsRequest)(nil),    // 194: pharos.v1.CompareRequestsRequest
+	(*CompareRequestsResponse)(nil),   // 195: pharos.v1.CompareRequestsResponse
+	(*RequestMove)(nil),               // 196: pharos.v1.RequestMove
+	(*RequestDestination)(nil),        // 197: pharos.v1.RequestDestination
+	(*NodeRequestsRequest)(nil),       // 198: pharos.v1.NodeRequestsRequest
+	(*NodeRequestsResponse)(nil),      // 199: pharos.v1.NodeRequestsResponse
+	nil,                               // 200: pharos.v1.NodeAuditRequest.AfterEntry
+	nil,                               // 201: pharos.v1.NodeAuditResponse.LastEntry
+	nil,                               // 202: pharos.v1.NodeAuditResponse.LinesEntry
+	nil,                               // 203: pharos.v1.KnownCertificates.NodesEntry
+	(*durationpb.Duration)(nil),       // 204: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 205: google.protobuf.Timestamp
 }
 var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	0,   // 0: pharos.v1.Faults.faults:type_name -> pharos.v1.Fault
-	200, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
-	200, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
-	200, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
+	204, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
+	204, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
+	204, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
 	12,  // 4: pharos.v1.BeginTrialResponse.trial:type_name -> pharos.v1.Trial
 	21,  // 5: pharos.v1.BeginTrialResponse.changes:type_name -> pharos.v1.Change
 	23,  // 6: pharos.v1.BeginTrialResponse.nodes:type_name -> pharos.v1.NodeApplied
@@ -15676,51 +16128,51 @@ var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	21,  // 9: pharos.v1.GetTrialResponse.changes:type_name -> pharos.v1.Change
 	117, // 10: pharos.v1.GetTrialResponse.unasked:type_name -> pharos.v1.Unasked
 	12,  // 11: pharos.v1.GetTrialResponse.owner_trials:type_name -> pharos.v1.Trial
-	201, // 12: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
-	201, // 13: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
-	200, // 14: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
+	205, // 12: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
+	205, // 13: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
+	204, // 14: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
 	13,  // 15: pharos.v1.Trial.figures:type_name -> pharos.v1.TrialFigure
 	14,  // 16: pharos.v1.TrialFigure.canary:type_name -> pharos.v1.TrialMeasure
 	14,  // 17: pharos.v1.TrialFigure.others:type_name -> pharos.v1.TrialMeasure
-	200, // 18: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
-	200, // 19: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
+	204, // 18: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
+	204, // 19: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
 	17,  // 20: pharos.v1.NodeTrialResponse.counts:type_name -> pharos.v1.TrialCounts
 	19,  // 21: pharos.v1.NodeTrialResponse.pools:type_name -> pharos.v1.PoolServers
 	20,  // 22: pharos.v1.NodeTrialResponse.troubles:type_name -> pharos.v1.TrialTrouble
 	18,  // 23: pharos.v1.TrialCounts.latency:type_name -> pharos.v1.TrialBucket
-	200, // 24: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
-	200, // 25: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
-	200, // 26: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
+	204, // 24: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
+	204, // 25: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
+	204, // 26: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
 	21,  // 27: pharos.v1.ApplyResponse.changes:type_name -> pharos.v1.Change
 	23,  // 28: pharos.v1.ApplyResponse.nodes:type_name -> pharos.v1.NodeApplied
-	200, // 29: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
-	200, // 30: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
+	204, // 29: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
+	204, // 30: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
 	30,  // 31: pharos.v1.HistoryResponse.records:type_name -> pharos.v1.HistoryRecord
 	12,  // 32: pharos.v1.HistoryResponse.trial:type_name -> pharos.v1.Trial
 	33,  // 33: pharos.v1.HistoryResponse.drains:type_name -> pharos.v1.AuditRecord
 	12,  // 34: pharos.v1.HistoryResponse.owner_trials:type_name -> pharos.v1.Trial
-	201, // 35: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
+	205, // 35: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
 	21,  // 36: pharos.v1.HistoryRecord.changes:type_name -> pharos.v1.Change
-	201, // 37: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
-	200, // 38: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
+	205, // 37: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
+	204, // 38: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
 	33,  // 39: pharos.v1.AuditLogResponse.records:type_name -> pharos.v1.AuditRecord
 	117, // 40: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
-	201, // 41: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
-	201, // 42: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
-	201, // 43: pharos.v1.AuditRecord.until:type_name -> google.protobuf.Timestamp
-	196, // 44: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
-	200, // 45: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
-	197, // 46: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
-	198, // 47: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
-	201, // 48: pharos.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	201, // 49: pharos.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
-	200, // 50: pharos.v1.LogsRequest.wait:type_name -> google.protobuf.Duration
+	205, // 41: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
+	205, // 42: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
+	205, // 43: pharos.v1.AuditRecord.until:type_name -> google.protobuf.Timestamp
+	200, // 44: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
+	204, // 45: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
+	201, // 46: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
+	202, // 47: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
+	205, // 48: pharos.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	205, // 49: pharos.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
+	204, // 50: pharos.v1.LogsRequest.wait:type_name -> google.protobuf.Duration
 	39,  // 51: pharos.v1.LogsResponse.entries:type_name -> pharos.v1.LogEntry
 	38,  // 52: pharos.v1.LogsResponse.gaps:type_name -> pharos.v1.LogGap
 	117, // 53: pharos.v1.LogsResponse.unasked:type_name -> pharos.v1.Unasked
-	201, // 54: pharos.v1.LogGap.until:type_name -> google.protobuf.Timestamp
-	201, // 55: pharos.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
-	200, // 56: pharos.v1.LogEntry.total:type_name -> google.protobuf.Duration
+	205, // 54: pharos.v1.LogGap.until:type_name -> google.protobuf.Timestamp
+	205, // 55: pharos.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
+	204, // 56: pharos.v1.LogEntry.total:type_name -> google.protobuf.Duration
 	39,  // 57: pharos.v1.NodeLogsResponse.entries:type_name -> pharos.v1.LogEntry
 	38,  // 58: pharos.v1.NodeLogsResponse.gaps:type_name -> pharos.v1.LogGap
 	53,  // 59: pharos.v1.StatusResponse.node:type_name -> pharos.v1.NodeStatusResponse
@@ -15728,36 +16180,36 @@ var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	12,  // 61: pharos.v1.StatusResponse.trial:type_name -> pharos.v1.Trial
 	45,  // 62: pharos.v1.StatusResponse.registry:type_name -> pharos.v1.RegistryStatus
 	12,  // 63: pharos.v1.StatusResponse.owner_trials:type_name -> pharos.v1.Trial
-	201, // 64: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
+	205, // 64: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
 	46,  // 65: pharos.v1.RegistryStatus.pools:type_name -> pharos.v1.RegistryPool
-	201, // 66: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
+	205, // 66: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
 	47,  // 67: pharos.v1.RegistryPool.waiting:type_name -> pharos.v1.PoolChange
-	201, // 68: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
-	201, // 69: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
-	201, // 70: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
+	205, // 68: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
+	205, // 69: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
+	205, // 70: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
 	62,  // 71: pharos.v1.NodeStatusResponse.vips:type_name -> pharos.v1.VIPStatus
 	65,  // 72: pharos.v1.NodeStatusResponse.sessions:type_name -> pharos.v1.SessionStatus
 	74,  // 73: pharos.v1.NodeStatusResponse.listeners:type_name -> pharos.v1.ListenerStatus
 	75,  // 74: pharos.v1.NodeStatusResponse.pools:type_name -> pharos.v1.PoolStatus
 	59,  // 75: pharos.v1.NodeStatusResponse.steering:type_name -> pharos.v1.SteeringStatus
-	201, // 76: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
-	201, // 77: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
+	205, // 76: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
+	205, // 77: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
 	54,  // 78: pharos.v1.NodeStatusResponse.certificates:type_name -> pharos.v1.CertificateStatus
-	201, // 79: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
-	201, // 80: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
+	205, // 79: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
+	205, // 80: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
 	54,  // 81: pharos.v1.ListCertificatesResponse.certificates:type_name -> pharos.v1.CertificateStatus
 	60,  // 82: pharos.v1.SteeringStatus.nodes:type_name -> pharos.v1.SteeringNode
-	201, // 83: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
+	205, // 83: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
 	61,  // 84: pharos.v1.VIPStatus.reasons:type_name -> pharos.v1.Reason
-	201, // 85: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
+	205, // 85: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
 	63,  // 86: pharos.v1.VIPStatus.arp:type_name -> pharos.v1.ARPStatus
-	201, // 87: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
+	205, // 87: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
 	64,  // 88: pharos.v1.ARPStatus.addresses:type_name -> pharos.v1.ARPAddress
-	201, // 89: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
+	205, // 89: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
 	66,  // 90: pharos.v1.SessionStatus.bfd:type_name -> pharos.v1.BFDStatus
-	201, // 91: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
-	200, // 92: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
-	200, // 93: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
+	205, // 91: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
+	204, // 92: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
+	204, // 93: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
 	61,  // 94: pharos.v1.Announcement.reasons:type_name -> pharos.v1.Reason
 	70,  // 95: pharos.v1.RoutingResponse.nodes:type_name -> pharos.v1.NodeRoutingResponse
 	65,  // 96: pharos.v1.NodeRoutingResponse.sessions:type_name -> pharos.v1.SessionStatus
@@ -15767,276 +16219,284 @@ var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	73,  // 100: pharos.v1.BriefRouting.addresses:type_name -> pharos.v1.AddressRoutes
 	61,  // 101: pharos.v1.Reasons.reasons:type_name -> pharos.v1.Reason
 	76,  // 102: pharos.v1.PoolStatus.servers:type_name -> pharos.v1.ServerStatus
-	201, // 103: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
-	201, // 104: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
-	201, // 105: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
+	205, // 103: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
+	205, // 104: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
+	205, // 105: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
 	77,  // 106: pharos.v1.ServerStatus.addresses:type_name -> pharos.v1.ServerAddress
-	200, // 107: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
+	204, // 107: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
 	80,  // 108: pharos.v1.ExplainResponse.nodes:type_name -> pharos.v1.NodeExplanation
 	62,  // 109: pharos.v1.NodeExplanation.vip:type_name -> pharos.v1.VIPStatus
 	65,  // 110: pharos.v1.NodeExplanation.sessions:type_name -> pharos.v1.SessionStatus
 	59,  // 111: pharos.v1.NodeExplanation.steering:type_name -> pharos.v1.SteeringStatus
 	74,  // 112: pharos.v1.NodeExplanation.listeners:type_name -> pharos.v1.ListenerStatus
-	200, // 113: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
+	204, // 113: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
 	81,  // 114: pharos.v1.MembersResponse.members:type_name -> pharos.v1.Member
-	200, // 115: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	201, // 116: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
+	204, // 115: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	205, // 116: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
 	90,  // 117: pharos.v1.ListOperatorsResponse.certificates:type_name -> pharos.v1.OperatorCertificate
 	117, // 118: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
-	201, // 119: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
-	201, // 120: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
-	200, // 121: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
+	205, // 119: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
+	205, // 120: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
+	204, // 121: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
 	97,  // 122: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
-	201, // 123: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
-	200, // 124: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
+	205, // 123: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
+	204, // 124: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
 	102, // 125: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
 	102, // 126: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
-	201, // 127: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
-	201, // 128: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
-	201, // 129: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
-	201, // 130: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
-	200, // 131: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
-	200, // 132: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
-	200, // 133: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
-	200, // 134: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
-	200, // 135: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
+	205, // 127: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
+	205, // 128: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
+	205, // 129: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
+	205, // 130: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
+	204, // 131: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
+	204, // 132: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
+	204, // 133: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
+	204, // 134: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
+	204, // 135: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
 	4,   // 136: pharos.v1.ExplainRemovalResponse.outage:type_name -> pharos.v1.Outage
 	117, // 137: pharos.v1.ExplainRemovalResponse.unasked:type_name -> pharos.v1.Unasked
 	115, // 138: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
 	117, // 139: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
-	201, // 140: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
+	205, // 140: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
 	116, // 141: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
 	76,  // 142: pharos.v1.ServerOnNode.status:type_name -> pharos.v1.ServerStatus
-	200, // 143: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
+	204, // 143: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
 	115, // 144: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
 	23,  // 145: pharos.v1.OperateServersResponse.nodes:type_name -> pharos.v1.NodeApplied
 	117, // 146: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
 	120, // 147: pharos.v1.OperateServersResponse.unhealthy:type_name -> pharos.v1.UnhealthyServer
-	201, // 148: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
-	201, // 149: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
-	199, // 150: pharos.v1.KnownCertificates.nodes:type_name -> pharos.v1.KnownCertificates.NodesEntry
+	205, // 148: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
+	205, // 149: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
+	203, // 150: pharos.v1.KnownCertificates.nodes:type_name -> pharos.v1.KnownCertificates.NodesEntry
 	136, // 151: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
-	200, // 152: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
+	204, // 152: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
 	139, // 153: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
-	201, // 154: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	200, // 155: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
-	201, // 156: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	205, // 154: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	204, // 155: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
+	205, // 156: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
 	149, // 157: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
 	117, // 158: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
 	136, // 159: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
-	200, // 160: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
-	200, // 161: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
+	204, // 160: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
+	204, // 161: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
 	149, // 162: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
 	117, // 163: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
-	201, // 164: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
+	205, // 164: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
 	136, // 165: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
-	201, // 166: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
-	201, // 167: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
-	201, // 168: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
-	201, // 169: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
-	201, // 170: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
-	201, // 171: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
+	205, // 166: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
+	205, // 167: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
+	205, // 168: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
+	205, // 169: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
+	205, // 170: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
+	205, // 171: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
 	144, // 172: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
 	145, // 173: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
 	146, // 174: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
-	200, // 175: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
+	204, // 175: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
 	157, // 176: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
 	157, // 177: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
 	157, // 178: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
-	201, // 179: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
-	201, // 180: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
-	200, // 181: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
-	161, // 182: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	117, // 183: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
-	161, // 184: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	200, // 185: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
-	164, // 186: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
-	117, // 187: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
-	167, // 188: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
-	165, // 189: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
-	166, // 190: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
-	167, // 191: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
-	201, // 192: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
-	167, // 193: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
-	200, // 194: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
-	200, // 195: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
-	169, // 196: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
-	170, // 197: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
-	201, // 198: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
-	200, // 199: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
-	171, // 200: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
-	171, // 201: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
-	174, // 202: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
-	117, // 203: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
-	175, // 204: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
-	178, // 205: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
-	117, // 206: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
-	179, // 207: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
-	201, // 208: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
-	182, // 209: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
-	117, // 210: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
-	185, // 211: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
-	117, // 212: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
-	186, // 213: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
-	187, // 214: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
-	188, // 215: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
-	189, // 216: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
-	192, // 217: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	117, // 218: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
-	193, // 219: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
-	193, // 220: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
-	192, // 221: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	5,   // 222: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
-	24,  // 223: pharos.v1.Control.Set:input_type -> pharos.v1.SetRequest
-	25,  // 224: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
-	6,   // 225: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
-	8,   // 226: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
-	10,  // 227: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
-	28,  // 228: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
-	31,  // 229: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
-	36,  // 230: pharos.v1.Control.Logs:input_type -> pharos.v1.LogsRequest
-	26,  // 231: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
-	42,  // 232: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
-	50,  // 233: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
-	78,  // 234: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
-	183, // 235: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
-	190, // 236: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
-	68,  // 237: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
-	82,  // 238: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
-	84,  // 239: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
-	86,  // 240: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
-	88,  // 241: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
-	91,  // 242: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
-	95,  // 243: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
-	93,  // 244: pharos.v1.Control.Seal:input_type -> pharos.v1.SealRequest
-	98,  // 245: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
-	100, // 246: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
-	103, // 247: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
-	105, // 248: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
-	109, // 249: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
-	107, // 250: pharos.v1.Control.ExplainRemoval:input_type -> pharos.v1.ExplainRemovalRequest
-	113, // 251: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
-	118, // 252: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
-	158, // 253: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
-	162, // 254: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
-	151, // 255: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
-	153, // 256: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
-	155, // 257: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
-	172, // 258: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
-	180, // 259: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
-	55,  // 260: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
-	57,  // 261: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
-	176, // 262: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
-	44,  // 263: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
-	48,  // 264: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
-	137, // 265: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
-	140, // 266: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
-	142, // 267: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
-	144, // 268: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
-	145, // 269: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
-	146, // 270: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
-	147, // 271: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
-	111, // 272: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
-	121, // 273: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
-	123, // 274: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
-	134, // 275: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
-	52,  // 276: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
-	68,  // 277: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
-	150, // 278: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
-	15,  // 279: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
-	88,  // 280: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
-	158, // 281: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
-	162, // 282: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
-	183, // 283: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
-	194, // 284: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
-	172, // 285: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
-	180, // 286: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
-	176, // 287: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
-	34,  // 288: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
-	36,  // 289: pharos.v1.Peer.NodeLogs:input_type -> pharos.v1.LogsRequest
-	125, // 290: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
-	127, // 291: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
-	129, // 292: pharos.v1.Peer.ExchangeCertificates:input_type -> pharos.v1.KnownCertificates
-	130, // 293: pharos.v1.Peer.ShareCertificates:input_type -> pharos.v1.ShareCertificatesRequest
-	132, // 294: pharos.v1.Peer.Vouch:input_type -> pharos.v1.VouchRequest
-	22,  // 295: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
-	22,  // 296: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
-	41,  // 297: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
-	7,   // 298: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
-	9,   // 299: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
-	11,  // 300: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
-	29,  // 301: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
-	32,  // 302: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
-	37,  // 303: pharos.v1.Control.Logs:output_type -> pharos.v1.LogsResponse
-	27,  // 304: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
-	43,  // 305: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
-	51,  // 306: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
-	79,  // 307: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
-	184, // 308: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
-	191, // 309: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
-	69,  // 310: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
-	83,  // 311: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
-	85,  // 312: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
-	87,  // 313: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
-	89,  // 314: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
-	92,  // 315: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
-	96,  // 316: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
-	94,  // 317: pharos.v1.Control.Seal:output_type -> pharos.v1.SealResponse
-	99,  // 318: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
-	101, // 319: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
-	104, // 320: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
-	106, // 321: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
-	110, // 322: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
-	108, // 323: pharos.v1.Control.ExplainRemoval:output_type -> pharos.v1.ExplainRemovalResponse
-	114, // 324: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
-	119, // 325: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
-	159, // 326: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
-	163, // 327: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
-	152, // 328: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
-	154, // 329: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
-	156, // 330: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
-	173, // 331: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
-	181, // 332: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
-	56,  // 333: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
-	58,  // 334: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
-	177, // 335: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
-	45,  // 336: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
-	49,  // 337: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
-	138, // 338: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
-	141, // 339: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
-	143, // 340: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
-	149, // 341: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
-	149, // 342: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
-	149, // 343: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
-	148, // 344: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
-	112, // 345: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
-	122, // 346: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
-	124, // 347: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
-	135, // 348: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
-	53,  // 349: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
-	70,  // 350: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
-	149, // 351: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
-	16,  // 352: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
-	89,  // 353: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
-	160, // 354: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
-	168, // 355: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
-	185, // 356: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
-	195, // 357: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
-	174, // 358: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
-	182, // 359: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
-	178, // 360: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
-	35,  // 361: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
-	40,  // 362: pharos.v1.Peer.NodeLogs:output_type -> pharos.v1.NodeLogsResponse
-	126, // 363: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
-	128, // 364: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
-	129, // 365: pharos.v1.Peer.ExchangeCertificates:output_type -> pharos.v1.KnownCertificates
-	131, // 366: pharos.v1.Peer.ShareCertificates:output_type -> pharos.v1.ShareCertificatesResponse
-	133, // 367: pharos.v1.Peer.Vouch:output_type -> pharos.v1.VouchResponse
-	295, // [295:368] is the sub-list for method output_type
-	222, // [222:295] is the sub-list for method input_type
-	222, // [222:222] is the sub-list for extension type_name
-	222, // [222:222] is the sub-list for extension extendee
-	0,   // [0:222] is the sub-list for field type_name
+	205, // 179: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
+	205, // 180: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
+	204, // 181: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
+	160, // 182: pharos.v1.ConnectionsResponse.connections:type_name -> pharos.v1.Connection
+	161, // 183: pharos.v1.ConnectionsResponse.unlisted:type_name -> pharos.v1.UnlistedConnections
+	117, // 184: pharos.v1.ConnectionsResponse.unasked:type_name -> pharos.v1.Unasked
+	204, // 185: pharos.v1.Connection.age:type_name -> google.protobuf.Duration
+	165, // 186: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	117, // 187: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
+	165, // 188: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	204, // 189: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
+	168, // 190: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
+	117, // 191: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
+	171, // 192: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
+	169, // 193: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
+	170, // 194: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
+	171, // 195: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
+	205, // 196: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
+	171, // 197: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
+	204, // 198: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
+	204, // 199: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
+	173, // 200: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
+	174, // 201: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
+	205, // 202: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
+	204, // 203: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
+	175, // 204: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
+	175, // 205: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
+	178, // 206: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
+	117, // 207: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
+	179, // 208: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
+	182, // 209: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
+	117, // 210: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
+	183, // 211: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
+	205, // 212: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
+	186, // 213: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
+	117, // 214: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
+	189, // 215: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
+	117, // 216: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
+	190, // 217: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
+	191, // 218: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
+	192, // 219: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
+	193, // 220: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
+	196, // 221: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	117, // 222: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
+	197, // 223: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
+	197, // 224: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
+	196, // 225: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	5,   // 226: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
+	24,  // 227: pharos.v1.Control.Set:input_type -> pharos.v1.SetRequest
+	25,  // 228: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
+	6,   // 229: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
+	8,   // 230: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
+	10,  // 231: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
+	28,  // 232: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
+	31,  // 233: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
+	36,  // 234: pharos.v1.Control.Logs:input_type -> pharos.v1.LogsRequest
+	26,  // 235: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
+	42,  // 236: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
+	50,  // 237: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
+	78,  // 238: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
+	187, // 239: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
+	194, // 240: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
+	68,  // 241: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
+	82,  // 242: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
+	84,  // 243: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
+	86,  // 244: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
+	88,  // 245: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
+	91,  // 246: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
+	95,  // 247: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
+	93,  // 248: pharos.v1.Control.Seal:input_type -> pharos.v1.SealRequest
+	98,  // 249: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
+	100, // 250: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
+	103, // 251: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
+	105, // 252: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
+	109, // 253: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
+	107, // 254: pharos.v1.Control.ExplainRemoval:input_type -> pharos.v1.ExplainRemovalRequest
+	113, // 255: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
+	118, // 256: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
+	162, // 257: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
+	158, // 258: pharos.v1.Control.Connections:input_type -> pharos.v1.ConnectionsRequest
+	166, // 259: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
+	151, // 260: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
+	153, // 261: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
+	155, // 262: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
+	176, // 263: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
+	184, // 264: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
+	55,  // 265: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
+	57,  // 266: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
+	180, // 267: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
+	44,  // 268: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
+	48,  // 269: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
+	137, // 270: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
+	140, // 271: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
+	142, // 272: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
+	144, // 273: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
+	145, // 274: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
+	146, // 275: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
+	147, // 276: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
+	111, // 277: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
+	121, // 278: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
+	123, // 279: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
+	134, // 280: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
+	52,  // 281: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
+	68,  // 282: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
+	150, // 283: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
+	15,  // 284: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
+	88,  // 285: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
+	162, // 286: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
+	158, // 287: pharos.v1.Peer.NodeConnections:input_type -> pharos.v1.ConnectionsRequest
+	166, // 288: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
+	187, // 289: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
+	198, // 290: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
+	176, // 291: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
+	184, // 292: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
+	180, // 293: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
+	34,  // 294: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
+	36,  // 295: pharos.v1.Peer.NodeLogs:input_type -> pharos.v1.LogsRequest
+	125, // 296: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
+	127, // 297: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
+	129, // 298: pharos.v1.Peer.ExchangeCertificates:input_type -> pharos.v1.KnownCertificates
+	130, // 299: pharos.v1.Peer.ShareCertificates:input_type -> pharos.v1.ShareCertificatesRequest
+	132, // 300: pharos.v1.Peer.Vouch:input_type -> pharos.v1.VouchRequest
+	22,  // 301: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
+	22,  // 302: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
+	41,  // 303: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
+	7,   // 304: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
+	9,   // 305: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
+	11,  // 306: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
+	29,  // 307: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
+	32,  // 308: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
+	37,  // 309: pharos.v1.Control.Logs:output_type -> pharos.v1.LogsResponse
+	27,  // 310: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
+	43,  // 311: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
+	51,  // 312: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
+	79,  // 313: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
+	188, // 314: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
+	195, // 315: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
+	69,  // 316: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
+	83,  // 317: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
+	85,  // 318: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
+	87,  // 319: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
+	89,  // 320: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
+	92,  // 321: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
+	96,  // 322: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
+	94,  // 323: pharos.v1.Control.Seal:output_type -> pharos.v1.SealResponse
+	99,  // 324: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
+	101, // 325: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
+	104, // 326: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
+	106, // 327: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
+	110, // 328: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
+	108, // 329: pharos.v1.Control.ExplainRemoval:output_type -> pharos.v1.ExplainRemovalResponse
+	114, // 330: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
+	119, // 331: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
+	163, // 332: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
+	159, // 333: pharos.v1.Control.Connections:output_type -> pharos.v1.ConnectionsResponse
+	167, // 334: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
+	152, // 335: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
+	154, // 336: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
+	156, // 337: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
+	177, // 338: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
+	185, // 339: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
+	56,  // 340: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
+	58,  // 341: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
+	181, // 342: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
+	45,  // 343: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
+	49,  // 344: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
+	138, // 345: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
+	141, // 346: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
+	143, // 347: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
+	149, // 348: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
+	149, // 349: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
+	149, // 350: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
+	148, // 351: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
+	112, // 352: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
+	122, // 353: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
+	124, // 354: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
+	135, // 355: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
+	53,  // 356: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
+	70,  // 357: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
+	149, // 358: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
+	16,  // 359: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
+	89,  // 360: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
+	164, // 361: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
+	159, // 362: pharos.v1.Peer.NodeConnections:output_type -> pharos.v1.ConnectionsResponse
+	172, // 363: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
+	189, // 364: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
+	199, // 365: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
+	178, // 366: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
+	186, // 367: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
+	182, // 368: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
+	35,  // 369: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
+	40,  // 370: pharos.v1.Peer.NodeLogs:output_type -> pharos.v1.NodeLogsResponse
+	126, // 371: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
+	128, // 372: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
+	129, // 373: pharos.v1.Peer.ExchangeCertificates:output_type -> pharos.v1.KnownCertificates
+	131, // 374: pharos.v1.Peer.ShareCertificates:output_type -> pharos.v1.ShareCertificatesResponse
+	133, // 375: pharos.v1.Peer.Vouch:output_type -> pharos.v1.VouchResponse
+	301, // [301:376] is the sub-list for method output_type
+	226, // [226:301] is the sub-list for method input_type
+	226, // [226:226] is the sub-list for extension type_name
+	226, // [226:226] is the sub-list for extension extendee
+	0,   // [0:226] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_pharosv1_pharos_proto_init() }
@@ -16053,14 +16513,15 @@ func file_cluster_api_pharosv1_pharos_proto_init() {
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[67].OneofWrappers = []any{}
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[118].OneofWrappers = []any{}
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[149].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[190].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[160].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[194].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_pharosv1_pharos_proto_rawDesc), len(file_cluster_api_pharosv1_pharos_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   200,
+			NumMessages:   204,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -53,6 +53,7 @@ const (
 	Control_ListServers_FullMethodName      = "/pharos.v1.Control/ListServers"
 	Control_OperateServers_FullMethodName   = "/pharos.v1.Control/OperateServers"
 	Control_TopClients_FullMethodName       = "/pharos.v1.Control/TopClients"
+	Control_Connections_FullMethodName      = "/pharos.v1.Control/Connections"
 	Control_Activity_FullMethodName         = "/pharos.v1.Control/Activity"
 	Control_Deny_FullMethodName             = "/pharos.v1.Control/Deny"
 	Control_Allow_FullMethodName            = "/pharos.v1.Control/Allow"
@@ -159,6 +160,8 @@ type ControlClient interface {
 	OperateServers(ctx context.Context, in *OperateServersRequest, opts ...grpc.CallOption) (*OperateServersResponse, error)
 	// TopClients lists the clients that cause the most load now, on all live nodes together.
 	TopClients(ctx context.Context, in *TopClientsRequest, opts ...grpc.CallOption) (*TopClientsResponse, error)
+	// Connections lists the open connections and UDP flows of clients on all live nodes.
+	Connections(ctx context.Context, in *ConnectionsRequest, opts ...grpc.CallOption) (*ConnectionsResponse, error)
 	// Activity says how many requests there were recently, how many failed and how long they took, for the
 	// cluster or each of its nodes, listeners, routes, pools or servers. Each node keeps the last hour in
 	// memory.
@@ -547,6 +550,16 @@ func (c *controlClient) TopClients(ctx context.Context, in *TopClientsRequest, o
 	return out, nil
 }
 
+func (c *controlClient) Connections(ctx context.Context, in *ConnectionsRequest, opts ...grpc.CallOption) (*ConnectionsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ConnectionsResponse)
+	err := c.cc.Invoke(ctx, Control_Connections_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *controlClient) Activity(ctx context.Context, in *ActivityRequest, opts ...grpc.CallOption) (*ActivityResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ActivityResponse)
@@ -813,6 +826,8 @@ type ControlServer interface {
 	OperateServers(context.Context, *OperateServersRequest) (*OperateServersResponse, error)
 	// TopClients lists the clients that cause the most load now, on all live nodes together.
 	TopClients(context.Context, *TopClientsRequest) (*TopClientsResponse, error)
+	// Connections lists the open connections and UDP flows of clients on all live nodes.
+	Connections(context.Context, *ConnectionsRequest) (*ConnectionsResponse, error)
 	// Activity says how many requests there were recently, how many failed and how long they took, for the
 	// cluster or each of its nodes, listeners, routes, pools or servers. Each node keeps the last hour in
 	// memory.
@@ -967,6 +982,9 @@ func (UnimplementedControlServer) OperateServers(context.Context, *OperateServer
 }
 func (UnimplementedControlServer) TopClients(context.Context, *TopClientsRequest) (*TopClientsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method TopClients not implemented")
+}
+func (UnimplementedControlServer) Connections(context.Context, *ConnectionsRequest) (*ConnectionsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Connections not implemented")
 }
 func (UnimplementedControlServer) Activity(context.Context, *ActivityRequest) (*ActivityResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Activity not implemented")
@@ -1612,6 +1630,24 @@ func _Control_TopClients_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Control_Connections_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ConnectionsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).Connections(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_Connections_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).Connections(ctx, req.(*ConnectionsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Control_Activity_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ActivityRequest)
 	if err := dec(in); err != nil {
@@ -2068,6 +2104,10 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Control_TopClients_Handler,
 		},
 		{
+			MethodName: "Connections",
+			Handler:    _Control_Connections_Handler,
+		},
+		{
 			MethodName: "Activity",
 			Handler:    _Control_Activity_Handler,
 		},
@@ -2161,6 +2201,7 @@ const (
 	Peer_NodeTrial_FullMethodName            = "/pharos.v1.Peer/NodeTrial"
 	Peer_NodeOperators_FullMethodName        = "/pharos.v1.Peer/NodeOperators"
 	Peer_NodeClients_FullMethodName          = "/pharos.v1.Peer/NodeClients"
+	Peer_NodeConnections_FullMethodName      = "/pharos.v1.Peer/NodeConnections"
 	Peer_NodeActivity_FullMethodName         = "/pharos.v1.Peer/NodeActivity"
 	Peer_NodePath_FullMethodName             = "/pharos.v1.Peer/NodePath"
 	Peer_NodeRequests_FullMethodName         = "/pharos.v1.Peer/NodeRequests"
@@ -2207,6 +2248,8 @@ type PeerClient interface {
 	NodeOperators(ctx context.Context, in *ListOperatorsRequest, opts ...grpc.CallOption) (*ListOperatorsResponse, error)
 	// NodeClients is the asked node's part of Control.TopClients.
 	NodeClients(ctx context.Context, in *TopClientsRequest, opts ...grpc.CallOption) (*NodeClientsResponse, error)
+	// NodeConnections is the asked node's part of Control.Connections.
+	NodeConnections(ctx context.Context, in *ConnectionsRequest, opts ...grpc.CallOption) (*ConnectionsResponse, error)
 	// NodeActivity is the asked node's part of Control.Activity.
 	NodeActivity(ctx context.Context, in *ActivityRequest, opts ...grpc.CallOption) (*NodeActivityResponse, error)
 	// NodePath is the asked node's part of Control.ExplainPath.
@@ -2338,6 +2381,16 @@ func (c *peerClient) NodeClients(ctx context.Context, in *TopClientsRequest, opt
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(NodeClientsResponse)
 	err := c.cc.Invoke(ctx, Peer_NodeClients_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *peerClient) NodeConnections(ctx context.Context, in *ConnectionsRequest, opts ...grpc.CallOption) (*ConnectionsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ConnectionsResponse)
+	err := c.cc.Invoke(ctx, Peer_NodeConnections_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -2505,6 +2558,8 @@ type PeerServer interface {
 	NodeOperators(context.Context, *ListOperatorsRequest) (*ListOperatorsResponse, error)
 	// NodeClients is the asked node's part of Control.TopClients.
 	NodeClients(context.Context, *TopClientsRequest) (*NodeClientsResponse, error)
+	// NodeConnections is the asked node's part of Control.Connections.
+	NodeConnections(context.Context, *ConnectionsRequest) (*ConnectionsResponse, error)
 	// NodeActivity is the asked node's part of Control.Activity.
 	NodeActivity(context.Context, *ActivityRequest) (*NodeActivityResponse, error)
 	// NodePath is the asked node's part of Control.ExplainPath.
@@ -2571,6 +2626,9 @@ func (UnimplementedPeerServer) NodeOperators(context.Context, *ListOperatorsRequ
 }
 func (UnimplementedPeerServer) NodeClients(context.Context, *TopClientsRequest) (*NodeClientsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method NodeClients not implemented")
+}
+func (UnimplementedPeerServer) NodeConnections(context.Context, *ConnectionsRequest) (*ConnectionsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method NodeConnections not implemented")
 }
 func (UnimplementedPeerServer) NodeActivity(context.Context, *ActivityRequest) (*NodeActivityResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method NodeActivity not implemented")
@@ -2808,6 +2866,24 @@ func _Peer_NodeClients_Handler(srv interface{}, ctx context.Context, dec func(in
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(PeerServer).NodeClients(ctx, req.(*TopClientsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Peer_NodeConnections_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ConnectionsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).NodeConnections(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_NodeConnections_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).NodeConnections(ctx, req.(*ConnectionsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -3092,6 +3168,10 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "NodeClients",
 			Handler:    _Peer_NodeClients_Handler,
+		},
+		{
+			MethodName: "NodeConnections",
+			Handler:    _Peer_NodeConnections_Handler,
 		},
 		{
 			MethodName: "NodeActivity",

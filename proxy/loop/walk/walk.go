@@ -5,6 +5,7 @@
 package walk
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -14,10 +15,19 @@ import (
 // batch is how many elements are visited in one round of a loop. Closing that many connections takes a few milliseconds.
 const batch = 256
 
+// lookBatch is the same for visits that only read, which take about 0.1 µs each. A busy loop has few rounds in a second.
+const lookBatch = 8 * batch
+
 // Each calls visit for the elements of a list, and then done, which may be nil. It must be called on the loop. A short list
 // is finished when Each returns.
 func Each[T any](l loop.Loop, list *[]T, visit func(T), done func()) {
 	w := &walk[T]{loop: l, list: list, left: len(*list), visit: visit, done: done}
+	w.run()
+}
+
+// Look is like Each, for visits that make no system call.
+func Look[T any](l loop.Loop, list *[]T, visit func(T), done func()) {
+	w := &walk[T]{loop: l, list: list, left: len(*list), batch: lookBatch, visit: visit, done: done}
 	w.run()
 }
 
@@ -33,6 +43,7 @@ type walk[T any] struct {
 	loop  loop.Loop
 	list  *[]T
 	left  int // The elements from this index on have been visited.
+	batch int // 0: the constant
 	visit func(T)
 	done  func()
 	delay func() time.Duration // how long the next visit must wait, or never; nil: no limit
@@ -58,7 +69,7 @@ func (w *walk[T]) run() {
 		}
 		w.left--
 		w.visit((*w.list)[w.left])
-		if n%batch == 0 && w.loop.Post(w.run) { // A loop that is ending has no next round.
+		if n%cmp.Or(w.batch, batch) == 0 && w.loop.Post(w.run) { // A loop that is ending has no next round.
 			return
 		}
 	}

@@ -123,7 +123,7 @@ func Walk[T any](q Query, mark Mark, lists map[loop.Loop]*[]T, visit func(*Censu
 	done, walks := make(chan *Census, len(lists)), 0
 	for l, list := range lists {
 		c := New(q, mark)
-		if l.Post(func() { walk.Each(l, list, func(one T) { visit(c, one) }, func() { done <- c }) }) {
+		if l.Post(func() { walk.Look(l, list, func(one T) { visit(c, one) }, func() { done <- c }) }) {
 			walks++
 		}
 	}

@@ -10,5 +10,5 @@ import (
 
 // Commands is the [cli.Family] of this package.
 func Commands(o *cli.Options) []*cobra.Command {
-	return o.CompleteFlags(newTopCommand(o), newLogsCommand(o), newCacheCommand(o), newWAFCommand(o), newDenyCommand(o), newAllowCommand(o))
+	return o.CompleteFlags(newTopCommand(o), newConnectionsCommand(o), newLogsCommand(o), newCacheCommand(o), newWAFCommand(o), newDenyCommand(o), newAllowCommand(o))
 }
