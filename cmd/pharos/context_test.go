@@ -59,6 +59,10 @@ func (f *flaky) Members(ctx context.Context, _ *pharosv1.MembersRequest) (*pharo
 	return &pharosv1.MembersResponse{Members: f.members}, f.enter(ctx, "Members")
 }
 
+func (f *flaky) Get(_ context.Context, r *pharosv1.GetRequest) (*pharosv1.GetResponse, error) {
+	return &pharosv1.GetResponse{Owner: r.GetOwner(), Document: []byte("# of " + r.GetOwner() + ".")}, nil
+}
+
 func (f *flaky) Apply(ctx context.Context, r *pharosv1.ApplyRequest) (*pharosv1.ApplyResponse, error) {
 	answer := &pharosv1.ApplyResponse{Version: 8}
 	switch string(r.GetDocument()) {
@@ -240,6 +244,10 @@ func TestContexts(t *testing.T) {
 		{"", "apply -f - --context stage --address " + nodes["prod"].address, 1, "cannot reach", ""},
 		{"PHAROS_DIR=" + local, "apply -f -" + here, 0, "context prod is not used", "local"},
 		{"PHAROS_ADDRESSES=" + nodes["local"].address, "apply -f - --dir " + local, 0, "context prod is not used", "local"},
+		{"", "context add team --owner shop --dir " + local + here, 0, "", ""},
+		{"", "apply -f - --context team", 0, "pharos: context team, owner shop\n", "local"},
+		{"", "get -o yaml --context team", 0, "# of shop.", ""},
+		{"", "get -o yaml --context team --owner blog", 0, "# of blog.", ""},
 		{"", "upgrade --context prod", 2, "acts on this machine", ""},
 		{"PHAROS_CONTEXT=prod PHAROS_DIR=" + local, "upgrade", 2, "acts on this machine", ""},
 		{"", "context remove prod", 0, "", ""},

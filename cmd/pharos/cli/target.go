@@ -108,9 +108,8 @@ func (o *Options) use(cmd *cobra.Command, name string) error {
 	o.Address, o.Dir, o.token = cmp.Or(o.Address, strings.Join(c.Addresses, ",")), cmp.Or(c.Dir, o.Dir), c.Token
 	o.fromContext, o.notice = true, "context "+top.Printable(name, "")
 	// What a token may do must not depend on a default.
-	if owner := cmd.Flags().Lookup("owner"); owner != nil && !owner.Changed && c.Owner != "" && !under(cmd, "token") {
-		o.notice += ", owner " + top.Printable(c.Owner, "")
-		return owner.Value.Set(c.Owner)
+	if !cmd.Flags().Changed("owner") && c.Owner != "" && !under(cmd, "token") {
+		o.Owner, o.notice = c.Owner, o.notice+", owner "+top.Printable(c.Owner, "")
 	}
 	return nil
 }

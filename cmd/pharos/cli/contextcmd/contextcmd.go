@@ -30,16 +30,16 @@ var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
 func newAddCommand(o *cli.Options) *cobra.Command {
 	var yes bool
-	var c contexts.Context
 	cmd := &cobra.Command{
 		Use:   "add NAME --address ADDRESSES --token-file FILE",
 		Short: "Add a context, or replace one",
 		Long: `Add a context. It stores a copy of the token in --token-file or PHAROS_TOKEN, or else the
-path of the --dir that has your operator certificate. No node is contacted.`,
+path of the --dir that has your operator certificate. --owner becomes the default of that
+flag in this context. No node is contacted.`,
 		Example: "  pharos context add prod --address 10.0.1.2,10.0.2.2,10.0.3.2 --token-file token",
 		Args:    cli.Args(1, 1, "the context's NAME"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			name, byDir := args[0], cmd.Flags().Changed("dir")
+			name, byDir, c := args[0], cmd.Flags().Changed("dir"), contexts.Context{Owner: o.Owner}
 			for _, n := range []string{name, cmp.Or(c.Owner, name)} {
 				if !validName.MatchString(n) {
 					return cli.Usage(cmd, "the name %q is invalid: use up to 63 letters, digits, dots, hyphens and underscores", n)
@@ -74,7 +74,6 @@ path of the --dir that has your operator certificate. No node is contacted.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&c.Owner, "owner", "", "the default for --owner in this context")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "replace a context of this name")
 	return cmd
 }
