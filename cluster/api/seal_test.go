@@ -128,3 +128,21 @@ func TestAPlaceholderIsRefusedOnEveryPath(t *testing.T) {
 		}
 	}
 }
+
+// With its clear text in a condition, a comparison of requests would tell whether a guess is right.
+func TestViewGetsNoSecretIntoAConfiguration(t *testing.T) {
+	h := newTestCluster(t)
+	admin, secret := h.client(t, "n1", "n1"), newCredential()
+	sealed := mustSeal(t, admin, "", secret)
+	if _, err := h.operatorAs(t, "view", "n1").Seal(t.Context(), &pharosv1.SealRequest{Value: secret}); codeOf(err) != codes.PermissionDenied {
+		t.Errorf("view seals a guess: %v", err)
+	}
+	// A context without a caller has no role.
+	cfg, err := h.members["n1"].server.configureService.Preparer.Requested(t.Context(), apply(checkedWith("app", "a", sealed)))
+	if err == nil {
+		cfg, err = h.members["n1"].identity.OpenConfig(cfg)
+	}
+	if err != nil || stores(t, cfg, secret) {
+		t.Errorf("the configuration has the secret: %v", err)
+	}
+}

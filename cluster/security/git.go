@@ -23,7 +23,7 @@ import (
 // keys, sealed as one fsm.Key, and a rotation adds the present one before it deletes the cluster key.
 
 // gitPrefix begins a value for Git. After it, there are the nonce and the AES-256-GCM box in base64. The whole has the form
-// of any sealed secret, so the previous release refuses it. It would take another prefix for a password in clear text.
+// of any sealed secret, so the previous release refuses it as a key or password. It would take any other prefix for clear text.
 const gitPrefix = credential.SealedPrefix + "GitValue"
 
 const gitKeysID = "all"

@@ -69,7 +69,9 @@ func (r repository) putCertificate(name string) {
 func TestTheFilesAndSecretsOfTheManualWork(t *testing.T) {
 	nodes, r := runs(t, 3), repository{t, t.TempDir()}
 	n1, password, token := nodes[0], rand.Text(), "Bearer "+rand.Text()
-	seal := func(on *live, secret string) string { return strings.TrimSpace(on.must(t, secret+"\n", "secrets", "seal")) }
+	seal := func(on *live, secret string) string {
+		return strings.TrimSpace(on.must(t, secret+"\n", "secrets", "seal"))
+	}
 	passphrase, early, late := r.put("passphrase", rand.Text()), filepath.Join(r.dir, "early.age"), filepath.Join(r.dir, "late.age")
 	n1.must(t, "", "backup", early, "--passphrase-file", passphrase) // before anything is sealed
 
@@ -147,8 +149,12 @@ pools:
 		!strings.Contains(stderr, "pools.yaml:6:14: pools[0].balance: ") || !strings.Contains(stderr, "routers.yaml:2:99: neighbors[0].password: has a placeholder") {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}
-	r.put("platform/pools.yaml", pools)
 	routers(sealed)
+	r.put("platform/pools.yaml", pools+`registry: {mode: source, postgres: "`+seal(n1, "postgres://[")+`"}`)
+	if _, stderr, code := pharos(t, "", append(diff, "--dir", n1.dir)...); code != cli.ExitFailed || !strings.Contains(stderr, "pools.yaml:6:36: registry.postgres: ") {
+		t.Errorf("a sealed value is not checked: exit code %d: %s", code, stderr)
+	}
+	r.put("platform/pools.yaml", pools)
 
 	for range 2 {
 		n1.must(t, "", "secrets", "rotate")

@@ -27,22 +27,27 @@ func (g gitValues) or(other credential.Opener) credential.Opener {
 	}
 }
 
-// resealed returns a configuration in which these values are sealed in the usual way.
-func (g gitValues) resealed(c config.Config) (config.Config, error) {
+// opened returns a configuration in which each of these values is replaced by what form makes of its clear text.
+func (g gitValues) opened(c config.Config, form func(purpose, text string) string) (config.Config, error) {
 	return c.MapKeys(func(purpose, secret string) (string, error) {
 		if !security.IsGitValue(secret) {
 			return secret, nil
 		}
 		text, err := g.open(secret)
-		return g.identity.SealSecret(purpose, text), err
+		return form(purpose, text), err
 	})
 }
 
-// refusals returns refusals that get a configuration without these values, which they cannot open.
-func (g gitValues) refusals(all []config.Refusals) (wrapped []config.Refusals) {
+// refusals returns refusals that get a configuration without these values, which they cannot open. They check some
+// secrets only in clear text, but may then quote a part of them.
+func (g gitValues) refusals(ctx context.Context, all []config.Refusals) (wrapped []config.Refusals) {
+	form := g.identity.SealSecret
+	if redact.SeesSecrets(ctx) {
+		form = func(_, text string) string { return text }
+	}
 	for _, refusals := range all {
 		wrapped = append(wrapped, func(c config.Config) diag.FieldErrors {
-			c, err := g.resealed(c)
+			c, err := g.opened(c, form)
 			if err != nil {
 				return diag.FieldErrors{{Message: err.Error()}}
 			}
@@ -52,7 +57,7 @@ func (g gitValues) refusals(all []config.Refusals) (wrapped []config.Refusals) {
 	return wrapped
 }
 
-// replace returns a parsed configuration without these values.
+// replace returns a parsed configuration in which these values are sealed in the usual way.
 func (g gitValues) replace(ctx context.Context, c config.Config) (config.Config, error) {
 	if !redact.SeesSecrets(ctx) {
 		// Any secret of a repository could be put into a condition, and a comparison of requests would then test guesses.
@@ -64,5 +69,5 @@ func (g gitValues) replace(ctx context.Context, c config.Config) (config.Config,
 			return g.identity.SealSecret(credential.Purpose, standIn)
 		})
 	}
-	return g.resealed(c)
+	return g.opened(c, g.identity.SealSecret)
 }

@@ -100,7 +100,7 @@ func (p *Preparer) parse(ctx context.Context, owner, file string, document []byt
 	var err error
 	if owner == config.Platform {
 		p.parser.Share(state.Snapshot.Config.Part(owner))
-		cfg, err = p.parser.Parse(git.or(p.Identity.OpenSecret), file, document, git.refusals(p.refusalsOfDocuments())...)
+		cfg, err = p.parser.Parse(git.or(p.Identity.OpenSecret), file, document, git.refusals(ctx, p.refusalsOfDocuments())...)
 	} else {
 		cfg, err = config.ParsePart(git.or(p.openerFor(state, owner)), file, document, state.Snapshot.Config)
 	}

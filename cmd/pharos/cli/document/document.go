@@ -5,7 +5,6 @@ package document
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -107,7 +106,7 @@ func Read(paths []string, o Options) (*Document, error) {
 
 // load reads the files.
 func (d *Document) load(paths []string, stdin io.Reader) error {
-	size := 0
+	size, seen := 0, map[string]bool{}
 	for _, path := range paths {
 		files, err := filesOf(path)
 		if err != nil {
@@ -115,10 +114,10 @@ func (d *Document) load(paths []string, stdin io.Reader) error {
 		}
 		for _, path := range files {
 			f := &File{Path: path}
-			if slices.ContainsFunc(d.Files, func(other *File) bool { return filepath.Clean(other.Path) == filepath.Clean(path) }) {
+			if seen[filepath.Clean(path)] {
 				return fmt.Errorf("%s is given twice", f.name())
 			}
-			if path == Stdin {
+			if seen[filepath.Clean(path)] = true; path == Stdin {
 				f.Text, err = boundedfile.ReadAll(f.name(), stdin, yamldoc.MaxDocument)
 			} else {
 				f.Text, err = boundedfile.ReadFile(path, yamldoc.MaxDocument)
@@ -165,7 +164,7 @@ func (d *Document) header() (comments []byte) {
 	var oldest *configdoc.Base
 	for _, f := range d.Files {
 		base, said := configdoc.BaseOf(f.Text)
-		if !said || oldest != nil && cmp.Less(oldest.Version, base.Version) {
+		if !said || oldest != nil && oldest.Version < base.Version {
 			continue
 		}
 		oldest, comments = &base, nil
