@@ -52,6 +52,8 @@ func TestNoFieldIsIgnored(t *testing.T) {
 		orders []config.ACME
 		traces otlp.Config
 		plain  diag.FieldErrors
+		// Grants limit what is valid, and the tests of cluster/config say how.
+		grants string
 	}
 	carried := func() outcome {
 		state, err := plan.BGPState(c, self, func(string) bool { return true })
@@ -71,6 +73,7 @@ func TestNoFieldIsIgnored(t *testing.T) {
 			o.traces = collector(*c.EffectiveTracing(), self.Name, "v1", nodetest.PlainSecrets{})
 		}
 		o.plain = advice.PlainKeyErrors(c, func(string) bool { return false })
+		o.grants = fmt.Sprint(c.Owners)
 		o.probe = plan.ProbeTargets(c)
 		o.registry, _ = new(registry.Syncer).Job(fsm.State{Desired: fsm.Desired{Snapshot: config.Snapshot{Config: c}}})
 		o.steer, _ = plan.SteeringTable(c, self, nil, nil, nil)

@@ -82,9 +82,9 @@ func (i Interim) fill(pc proxy.Config, d fsm.Desired) proxy.Config {
 		at := slices.IndexFunc(pc.Pools, func(p backend.Config) bool { return p.Name == pool })
 		pc.Pools[at].Servers = nil
 		owner := pc.Pools[at].Owner
-		grant := d.Snapshot.Config.Grant(owner)
+		reaches := d.Snapshot.Config.Reaches(owner)
 		for _, s := range i[pool] {
-			if owner == config.Platform || within(grant, s.Address.Addr()) && (!s.CheckAddress.IsValid() || within(grant, s.CheckAddress)) {
+			if owner == config.Platform || reaches(s.Address.Addr().Unmap()) && (!s.CheckAddress.IsValid() || reaches(s.CheckAddress.Unmap())) {
 				pc.Pools[at].Servers = append(pc.Pools[at].Servers, backend.Server(s))
 			}
 		}

@@ -15,26 +15,21 @@ func For(owner string, c config.Config, source Source) Source {
 	if owner == config.Platform {
 		return source
 	}
-	return confined{source, owner, c.Grant(owner)}
+	return confined{source, owner, c.Reaches(owner)}
 }
 
 type confined struct {
-	source Source
-	owner  string
-	grant  *config.Owner
+	source  Source
+	owner   string
+	reaches func(netip.Addr) bool
 }
 
 func (c confined) Result(q resolve.Question) resolve.Result {
 	result := c.source.Result(q)
-	outside := func(r resolve.Record) bool { return !within(c.grant, r.Address) }
+	outside := func(r resolve.Record) bool { return !c.reaches(r.Address.Unmap()) }
 	if i := slices.IndexFunc(result.Records, outside); i >= 0 {
 		result.Failure = fmt.Sprintf("%s is not used, since it is outside the networks of owner %s: correct the address, or ask the platform to grant it", result.Records[i].Address, c.owner)
 		result.Records = slices.DeleteFunc(slices.Clone(result.Records), outside)
 	}
 	return result
-}
-
-// within reports whether a grant, which may be nil, has an address.
-func within(grant *config.Owner, a netip.Addr) bool {
-	return grant != nil && slices.ContainsFunc(grant.Networks, func(p netip.Prefix) bool { return p.Contains(a.Unmap()) })
 }

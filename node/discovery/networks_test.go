@@ -49,3 +49,15 @@ func TestInterimServersStayInTheOwnersNetworks(t *testing.T) {
 		t.Errorf("the pool has %v", got)
 	}
 }
+
+func TestAWideNetworkDoesNotLetANameLeadToTheNode(t *testing.T) {
+	names := nodetest.Book{"app.internal": {"127.0.0.1", "192.0.2.1", "192.0.2.2"}}
+	c := config.Config{
+		VIPs:   []config.VIP{{Name: "web", Addresses: nodetest.Addrs("192.0.2.1")}},
+		Owners: []config.Owner{{Name: "shop", Networks: []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0")}}},
+		Pools:  []config.Pool{{Name: "app", Owner: "shop", Servers: []config.Server{{Name: "a", Address: "app.internal:80"}}}},
+	}
+	if got := namesOfServers(Locate(plan.ProxyConfig(c), c, names)); !slices.Equal(got, []string{"a@192.0.2.2:80"}) {
+		t.Errorf("the owner's pool has %v", got)
+	}
+}
