@@ -40,7 +40,8 @@ func (p *Preparer) Compose(ctx context.Context, state fsm.State, request *pharos
 	part = state.Renewed(part)
 	cfg, fieldErrs := present.With(owner, part), config.Conflicts(present, owner, part)
 	if len(fieldErrs) == 0 && len(present.Owners) > 0 { // Otherwise, part is the whole configuration, and has been checked.
-		if fieldErrs = p.firewallsFit(cfg); len(fieldErrs) == 0 {
+		_, memory := p.leastMemory()
+		if fieldErrs = append(p.firewallsFit(cfg), exceededShares(present, cfg, owner, memory)...); len(fieldErrs) == 0 {
 			fieldErrs = p.fieldErrors(cfg)
 		}
 		fieldErrs = cfg.InPart(owner, part, fieldErrs)
