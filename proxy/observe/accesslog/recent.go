@@ -22,12 +22,13 @@ const (
 
 // keep adds a record to the recent requests, without the personal data that its line omits.
 func keep(to *recent.Writer, r *Record) {
-	e := recent.Entry{
-		At: r.At, Owner: r.Owner, Failed: r.Failed, Listener: r.Listener, Route: r.Route, Pool: r.Pool, Server: r.Server,
-		Protocol: r.Protocol, Why: r.Why, Detail: r.Detail, User: r.User, Client: r.Client, Secure: r.Secure,
-		Method: r.Method, Host: r.Host, Target: r.Target, Agent: r.Agent, ID: r.ID,
-		Status: r.Status, Tries: r.Tries, BytesIn: r.BytesIn, BytesOut: r.BytesOut, Total: r.Total,
-	}
+	var e recent.Entry // A literal would be built elsewhere and then copied.
+	e.At, e.Owner, e.Failed = r.At, r.Owner, r.Failed
+	e.Listener, e.Route, e.Pool, e.Server = r.Listener, r.Route, r.Pool, r.Server
+	e.Protocol, e.Why, e.Detail, e.User = r.Protocol, r.Why, r.Detail, r.User
+	e.Client, e.Secure = r.Client, r.Secure
+	e.Method, e.Host, e.Target, e.Agent, e.ID = r.Method, r.Host, r.Target, r.Agent, r.ID
+	e.Status, e.Tries, e.BytesIn, e.BytesOut, e.Total = r.Status, r.Tries, r.BytesIn, r.BytesOut, r.Total
 	if r.Format != nil {
 		r.Format.Omits.remove(&e)
 	}

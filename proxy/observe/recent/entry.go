@@ -46,8 +46,8 @@ func (e *Entry) append(b []byte, at int64) []byte {
 		b = appendText(appendText(b, e.Listener, MaxText), e.Route, MaxText)
 	}
 	b, part = open(shut(b, part))
-	for _, name := range [...]string{e.Listener, e.Route, e.Pool, e.Server, e.Protocol, e.Why, e.Detail} {
-		b = appendText(b, name, MaxText)
+	for _, name := range [...]*string{&e.Listener, &e.Route, &e.Pool, &e.Server, &e.Protocol, &e.Why, &e.Detail} {
+		b = appendText(b, *name, MaxText)
 	}
 	b = shut(appendText(appendText(b, e.Method, MaxText), e.Host, MaxText), part)
 	b, part = open(appendText(b, e.Agent, MaxText))
@@ -87,7 +87,7 @@ func shut(b []byte, at int) []byte {
 
 func appendText[T string | []byte](b []byte, text T, most int) []byte {
 	n := min(len(text), most)
-	if b = append(b, byte(n), byte(n>>8)); n == 0 {
+	if b = le.AppendUint16(b, uint16(n)); n == 0 {
 		return b
 	}
 	return append(b, text[:n]...)

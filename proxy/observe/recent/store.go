@@ -116,10 +116,11 @@ func (c *class) Pop() any {
 // insert stores encoded entries. The caller holds the lock.
 func (s *Store) insert(r reader) {
 	var q *queue
+	var e stored
 	for len(r) > 0 {
 		key := r.text()
 		s.seq++
-		e := stored{seq: s.seq, names: r.text(), agent: r.text(), body: r.text()}
+		e.seq, e.names, e.agent, e.body = s.seq, r.text(), r.text(), r.text() // A literal would be copied.
 		if q == nil || q.key != string(key) {
 			q = s.queues[string(key)]
 		}
