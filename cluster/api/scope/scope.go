@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pharos-lb/pharos/cluster/api/listing"
 	"github.com/pharos-lb/pharos/cluster/config"
 )
 
@@ -59,24 +60,41 @@ func Keep[T interface{ GetName() string }](s Scope, kind string, list []T) []T {
 
 var (
 	word    = regexp.MustCompile(`[\w-]+(\.[\w-]+)*`)
-	mention = regexp.MustCompile(`\b(listener|pool|certificate) "?(` + word.String() + `)`)
+	mention = regexp.MustCompile(`\b(listener|pool|certificate|owner) "?(` + word.String() + `)`)
 )
 
-// concerns reports whether a node's message is about an object of the owner, and names no foreign one.
-func (s Scope) concerns(text string) bool {
-	return slices.ContainsFunc(mention.FindAllStringSubmatch(text, -1), func(m []string) bool { return s.Has(m[1], m[2]) }) &&
-		!slices.ContainsFunc(word.FindAllString(text, -1), s.isForeign)
+// readable returns as much of a node's message as the owner may read. That is nothing unless it is about the owner or one
+// of its objects. The cause after a colon is left out if it names something foreign.
+func (s Scope) readable(text string) string {
+	own := func(m []string) bool { return s.Has(m[1], m[2]) || m[1] == "owner" && m[2] == s.owner }
+	subject, _, _ := strings.Cut(text, ": ")
+	for _, try := range []string{text, subject + details} {
+		if slices.ContainsFunc(mention.FindAllStringSubmatch(try, -1), own) && !slices.ContainsFunc(word.FindAllString(strings.TrimSuffix(try, details), -1), s.isForeign) {
+			return try
+		}
+	}
+	return ""
 }
 
+const details = " (the platform's operators see the details)"
+
 func (s Scope) isForeign(name string) bool {
-	return s.index.Listener(name) != nil && !s.Has("listener", name) || s.index.Pool(name) != nil && !s.Has("pool", name) ||
+	if grant := s.whole.Grant(s.owner); name == s.owner || grant != nil && slices.Contains(grant.Listeners, name) {
+		return false
+	}
+	return s.whole.Grant(name) != nil || s.index.Listener(name) != nil && !s.Has("listener", name) || s.index.Pool(name) != nil && !s.Has("pool", name) ||
 		slices.ContainsFunc(s.whole.Certificates, func(c config.Certificate) bool { return c.Name == name && c.Owner != s.owner })
+}
+
+// messages returns what the owner may read of a node's warnings.
+func (s Scope) messages(all []string) []string {
+	return slices.DeleteFunc(listing.Names(all, s.readable), func(text string) bool { return text == "" })
 }
 
 // Reason returns a node's message if the owner may read it, and otherwise its code, which may be empty, with a remedy.
 func (s Scope) Reason(code, text string) string {
-	if s.All() || text == "" || s.concerns(text) {
+	if s.All() || text == "" {
 		return text
 	}
-	return cmp.Or(strings.NewReplacer("_", " ", "-", " ").Replace(code), "the node has a problem") + " (the platform's operators see the details)"
+	return cmp.Or(s.readable(text), cmp.Or(strings.NewReplacer("_", " ", "-", " ").Replace(code), "the node has a problem")+details)
 }

@@ -9,25 +9,33 @@ import (
 )
 
 var company = config.Config{
+	Owners: []config.Owner{{Name: "shop", Listeners: []string{"web"}}, {Name: "blog"}},
 	Certificates: []config.Certificate{{Name: "wildcard"}},
-	Listeners:    []config.Listener{{Name: "db", VIP: "inner"}, {Name: "cart", VIP: "outer", Owner: "shop"}},
+	Listeners:    []config.Listener{{Name: "web"}, {Name: "db", VIP: "inner"}, {Name: "cart", VIP: "outer", Owner: "shop"}},
 	Pools:        []config.Pool{{Name: "posts", Owner: "blog"}, {Name: "cart.v2", Owner: "shop"}},
 }
 
 func TestAnOwnerReadsOnlyMessagesAboutItsOwnObjects(t *testing.T) {
-	for text, readable := range map[string]bool{
-		"pool cart.v2: no server accepts connections":   true,
-		`listener "cart": address already in use`:       true,
-		"no server is left in pool cart.v2.":            true,
-		"pool posts: no server accepts connections":     false,
-		"listener cart: it has the port of db":          false,
-		"listener cart: wildcard cannot be read":        false,
-		"pool cart.v2, posts: no server is usable":      false,
-		"pool cart: this is the name of a listener":     false,
-		"the clock of n2 differs from this node's by 9": false,
+	const whole, hidden = "", "the node has a problem"
+	for text, want := range map[string]string{
+		"pool cart.v2: no server accepts connections": whole,
+		`listener "cart": address already in use`: whole,
+		"no server is left in pool cart.v2.": whole,
+		"the part of owner shop fails: listener web: no room": whole,
+		"the part of owner shop fails: blog has the port": "the part of owner shop fails",
+		"listener cart: it has the port of db": "listener cart",
+		"listener cart: wildcard cannot be read": "listener cart",
+		"the part of owner blog fails: listener cart has the port": hidden,
+		"pool posts: no server accepts connections": hidden,
+		"pool cart.v2, posts: no server is usable": hidden,
+		"listener web: 192.0.2.7 is paced": hidden,
+		"the clock of n2 differs from this node's by 9s": hidden,
 	} {
-		if got := Of("shop", company).Reason("", text); got == text != readable {
-			t.Errorf("%q becomes %q", text, got)
+		if want += details; want == details {
+			want = text
+		}
+		if got := Of("shop", company).Reason("", text); got != want {
+			t.Errorf("%q becomes %q, want %q", text, got, want)
 		}
 		if got := Of(config.Platform, company).Reason("", text); got != text {
 			t.Errorf("without an owner, %q becomes %q", text, got)

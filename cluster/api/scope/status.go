@@ -1,10 +1,6 @@
 package scope
 
-import (
-	"slices"
-
-	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
-)
+import "github.com/pharos-lb/pharos/cluster/api/pharosv1"
 
 // Status returns what the owner may see of a node's status. A shared listener is left out, since its figures are everybody's.
 func (s Scope) Status(n *pharosv1.NodeStatusResponse) *pharosv1.NodeStatusResponse {
@@ -15,7 +11,7 @@ func (s Scope) Status(n *pharosv1.NodeStatusResponse) *pharosv1.NodeStatusRespon
 		Name: n.GetName(), SoftwareVersion: n.GetSoftwareVersion(), Started: n.GetStarted(), Engine: n.GetEngine(), HasLeader: n.GetHasLeader(),
 		AppliedVersion: n.GetAppliedVersion(), Revision: n.GetRevision(), ApplyError: s.Reason("", n.GetApplyError()), Draining: n.GetDraining(), Leaving: n.GetLeaving(),
 		Listeners: Keep(s, "listener", n.GetListeners()), Pools: Keep(s, "pool", n.GetPools()), Certificates: Keep(s, "certificate", n.GetCertificates()),
-		Warnings: slices.DeleteFunc(slices.Clone(n.GetWarnings()), func(w string) bool { return !s.concerns(w) }),
+		Warnings: s.messages(n.GetWarnings()),
 	}
 	for _, l := range out.GetListeners() {
 		out.Connections += l.GetConnections()
@@ -64,7 +60,7 @@ func (s Scope) Members(all []*pharosv1.Member) (out []*pharosv1.Member) {
 			Name: m.GetName(), ControlAddress: m.GetControlAddress(), Addresses: m.GetAddresses(), Alive: m.GetAlive(), Ready: m.GetReady(), Draining: m.GetDraining(),
 			Voter: m.GetVoter(), Leader: m.GetLeader(), AppliedVersion: m.GetAppliedVersion(), Load: m.GetLoad(), ClockOffset: m.GetClockOffset(),
 			NeedsUpgrade: m.GetNeedsUpgrade(), LogFailed: m.GetLogFailed(), Error: m.GetError(), Leaving: m.GetLeaving(),
-			Problems: slices.DeleteFunc(slices.Clone(m.GetProblems()), func(p string) bool { return !s.concerns(p) }),
+			Problems: s.messages(m.GetProblems()),
 		})
 	}
 	return out
