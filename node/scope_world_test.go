@@ -7,8 +7,10 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -88,6 +90,9 @@ func newCompany(t *testing.T) *company {
 		}
 		c.applies(t, o, document)
 		c.weighs(t, o, 2)
+		if o != shop {
+			c.tries(t, o, strings.Replace(document, "fall: 1", "fall: 2", 1))
+		}
 	}
 	for _, o := range []team{platform, blog, shop} {
 		o.visit(t)
@@ -140,6 +145,29 @@ func (c *company) applies(t *testing.T, o team, document string) {
 	}
 }
 
+// tries starts a trial that lasts longer than the test.
+func (c *company) tries(t *testing.T, o team, document string) {
+	t.Helper()
+	if _, err := c.admin.BeginTrial(t.Context(), &pharosv1.BeginTrialRequest{
+		Owner: o.owner, Document: []byte(document), Comment: o.name + "-trial", For: durationpb.New(time.Hour), WaitTimeout: durationpb.New(patience),
+	}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// trials returns a function that replaces NAME-TRIAL by the ID of each team's running trial, and one that undoes that.
+func (c *company) trials() (toIDs, toNames func(string) string) {
+	var pairs []string
+	for _, o := range []team{shop, blog, platform} {
+		if trial := c.node.store.State().TrialOf(o.owner); trial != nil {
+			pairs = append(pairs, o.fill("NAME-TRIAL"), trial.ID)
+		}
+	}
+	back := slices.Clone(pairs)
+	slices.Reverse(back)
+	return strings.NewReplacer(pairs...).Replace, strings.NewReplacer(back...).Replace
+}
+
 // weighs sets the weight of a team's server, as the platform's admin.
 func (c *company) weighs(t *testing.T, o team, weight int32) {
 	t.Helper()
@@ -157,6 +185,7 @@ func (c *company) operates(t *testing.T, request *pharosv1.OperateServersRequest
 // caller makes calls of either service with a token.
 type caller struct {
 	*grpc.ClientConn
+	company     *company
 	name, token string
 }
 
@@ -172,7 +201,7 @@ func (c *company) caller(t *testing.T, owner string, role security.Role) caller 
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	return caller{conn, fmt.Sprintf("%s of %q", role, owner), answer.GetToken()}
+	return caller{conn, c, fmt.Sprintf("%s of %q", role, owner), answer.GetToken()}
 }
 
 // belongings describes all that the shop must not change. With everything, it also has the shop's own objects.
@@ -186,6 +215,11 @@ func (c *company) belongings(everything bool) string {
 	}
 	if everything {
 		all["version"] = state.Snapshot.Version
+	}
+	for _, trial := range state.Trials() {
+		if has(trial.Owner) {
+			all[trial.ID] = trial.Owner
+		}
 	}
 	for name, token := range state.APITokens {
 		all[name] = token.Revoked

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"maps"
@@ -66,15 +67,24 @@ func (s State) changeAPIToken(c ChangeAPIToken, by string, at time.Time) (_ Stat
 	return s, err
 }
 
-// granted revokes the tokens of the owners that have no grant, so that they do not work for a later team of the same name.
-func (tokens APITokens) granted(cfg config.Config, at time.Time) APITokens {
-	for name, t := range tokens {
-		if t.Owner != config.Platform && t.Revoked == nil && cfg.Grant(t.Owner) == nil {
+// followGrants notes the grants that a configuration adds, and revokes the tokens of the owners that it lacks. So a later
+// team of the same name inherits nothing.
+func (s State) followGrants(next config.Config, at time.Time) State {
+	var granted map[string]time.Time
+	if len(next.Owners) > 0 {
+		granted = make(map[string]time.Time, len(next.Owners))
+	}
+	for _, o := range next.Owners {
+		granted[o.Name] = cmp.Or(s.Granted[o.Name], at)
+	}
+	for name, t := range s.APITokens {
+		if _, has := granted[t.Owner]; t.Owner != config.Platform && t.Revoked == nil && !has {
 			t.Revoked = &at
-			tokens = with(tokens, name, t)
+			s.APITokens = with(s.APITokens, name, t)
 		}
 	}
-	return tokens
+	s.Granted = granted
+	return s
 }
 
 func (tokens APITokens) change(c ChangeAPIToken, by string, at time.Time) (APITokens, error) {

@@ -165,7 +165,7 @@ func (s State) applyConfig(c ApplyConfig, owner string, ordered bool, at time.Ti
 	if h := c.Config.History; h != nil && h.Versions != nil && *h.Versions == 0 {
 		s.APITokens = s.APITokens.valid(at) // Stored logs must replay to the same state.
 	}
-	s.APITokens = s.APITokens.granted(c.Config, at)
+	s = s.followGrants(c.Config, at)
 	s.Snapshot = config.Snapshot{Version: s.Snapshot.Version + 1, Config: c.Config}
 	s.Revision++
 	return s.withoutOutcomes(owner), nil

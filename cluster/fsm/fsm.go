@@ -32,6 +32,8 @@ type State struct {
 	Rotation *Rotation `json:"rotation,omitempty"`
 	// APITokens has the tokens for the control API.
 	APITokens APITokens `json:"api_tokens,omitempty"`
+	// Granted says since when each owner has its grant. What was recorded for that name before is another team's.
+	Granted map[string]time.Time `json:"granted,omitempty"`
 	// Follow is how the leader follows the registry's database; nil: it does not.
 	Follow *Follow `json:"follow,omitempty"`
 	// Trust has the certificates that the cluster accepts; nil: all that its CA has signed.

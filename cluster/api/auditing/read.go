@@ -66,6 +66,9 @@ func (s *Service) auditQuery(r *pharosv1.AuditLogRequest) (audit.Query, error) {
 	if r.GetSince() != nil {
 		q.Since = r.GetSince().AsTime()
 	}
+	if granted := s.Cluster.State().Granted[q.Owner]; q.Since.Before(granted) {
+		q.Since = granted
+	}
 	if q.Limit < 0 || q.Limit > maxRecords {
 		return q, status.Errorf(codes.InvalidArgument, "the limit %d is invalid: it must be 1 to %d; use \"after\" to get the next records", q.Limit, maxRecords)
 	}

@@ -130,6 +130,9 @@ func (s *Service) NodeLogs(_ context.Context, request *pharosv1.LogsRequest) (*p
 	if err != nil {
 		return nil, err
 	}
+	if granted := s.Cluster.State().Granted[request.GetOwner()]; !granted.IsZero() && f.GetSince().AsTime().Before(granted) {
+		f.Since = timestamppb.New(granted)
+	}
 	answer, node := s.Node.Logs(f), s.Identity.Name()
 	for _, e := range answer.GetEntries() {
 		e.Node = node

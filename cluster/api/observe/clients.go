@@ -82,5 +82,7 @@ func (s *Service) WAFReport(ctx context.Context, request *pharosv1.WAFReportRequ
 
 // NodeWAFReport implements pharosv1.PeerServer.
 func (s *Service) NodeWAFReport(_ context.Context, request *pharosv1.WAFReportRequest) (*pharosv1.NodeWAFReportResponse, error) {
-	return &pharosv1.NodeWAFReportResponse{Node: s.Identity.Name(), Findings: s.Node.WAFReport(request)}, nil
+	granted := s.Cluster.State().Granted[request.GetOwner()]
+	findings := slices.DeleteFunc(s.Node.WAFReport(request), func(f *pharosv1.WAFFinding) bool { return f.GetTime().AsTime().Before(granted) })
+	return &pharosv1.NodeWAFReportResponse{Node: s.Identity.Name(), Findings: findings}, nil
 }

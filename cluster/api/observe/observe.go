@@ -47,8 +47,9 @@ func (s *Service) Status(ctx context.Context, request *pharosv1.StatusRequest) (
 		Node: seen.Status(s.statuses.WithClusterWarnings(s.Node.Status(ctx))), Members: seen.Members(s.peers.Describe()),
 		Leader: leader, Version: state.Snapshot.Version, Owner: request.GetOwner(),
 	}
+	response.Trial, response.OwnerTrials = view.RunningTrials(state, request.GetOwner())
 	if seen.All() {
-		response.Trial, response.Registry = view.RunningTrial(state), view.Registry(state)
+		response.Registry = view.Registry(state)
 	}
 	return response, nil
 }

@@ -9,7 +9,7 @@ import (
 )
 
 var company = config.Config{
-	Owners: []config.Owner{{Name: "shop", Listeners: []string{"web"}}, {Name: "blog"}},
+	Owners:       []config.Owner{{Name: "shop", Listeners: []string{"web"}}, {Name: "blog"}},
 	Certificates: []config.Certificate{{Name: "wildcard"}},
 	Listeners:    []config.Listener{{Name: "web"}, {Name: "db", VIP: "inner"}, {Name: "cart", VIP: "outer", Owner: "shop"}},
 	Pools:        []config.Pool{{Name: "posts", Owner: "blog"}, {Name: "cart.v2", Owner: "shop"}},
@@ -18,18 +18,18 @@ var company = config.Config{
 func TestAnOwnerReadsOnlyMessagesAboutItsOwnObjects(t *testing.T) {
 	const whole, hidden = "", "the node has a problem"
 	for text, want := range map[string]string{
-		"pool cart.v2: no server accepts connections": whole,
-		`listener "cart": address already in use`: whole,
-		"no server is left in pool cart.v2.": whole,
-		"the part of owner shop fails: listener web: no room": whole,
-		"the part of owner shop fails: blog has the port": "the part of owner shop fails",
-		"listener cart: it has the port of db": "listener cart",
-		"listener cart: wildcard cannot be read": "listener cart",
+		"pool cart.v2: no server accepts connections":              whole,
+		`listener "cart": address already in use`:                  whole,
+		"no server is left in pool cart.v2.":                       whole,
+		"the part of owner shop fails: listener web: no room":      whole,
+		"the part of owner shop fails: blog has the port":          "the part of owner shop fails",
+		"listener cart: it has the port of db":                     "listener cart",
+		"listener cart: wildcard cannot be read":                   "listener cart",
 		"the part of owner blog fails: listener cart has the port": hidden,
-		"pool posts: no server accepts connections": hidden,
-		"pool cart.v2, posts: no server is usable": hidden,
-		"listener web: 192.0.2.7 is paced": hidden,
-		"the clock of n2 differs from this node's by 9s": hidden,
+		"pool posts: no server accepts connections":                hidden,
+		"pool cart.v2, posts: no server is usable":                 hidden,
+		"listener web: 192.0.2.7 is paced":                         hidden,
+		"the clock of n2 differs from this node's by 9s":           hidden,
 	} {
 		if want += details; want == details {
 			want = text
