@@ -89,6 +89,10 @@ var scopedCalls = []scopedCall{
 	{call: "PurgeCache", role: security.Operate, request: `{"everything": true}`},
 
 	{call: "Set", role: security.Admin, request: `{"path": "pools.NAME-pool.servers.b.weight", "value": "7"}`, shows: "shop-pool/b"},
+	{call: "BeginTrial", role: security.Admin, request: `{"document": DOCUMENT, "for": "3600s"}`, shows: "shop-pool/b", conflicts: true},
+	{call: "GetTrial", role: security.View, request: `{}`, shows: "shop-TRIAL"},
+	{call: "Status", role: security.View, request: `{}`, shows: "shop-TRIAL"},
+	{call: "EndTrial", role: security.Admin, request: `{"id": "NAME-TRIAL"}`, shows: "taken_back"},
 	{call: "Apply", role: security.Admin, request: `{"document": DOCUMENT, "wait": true}`, shows: "version", conflicts: true},
 	{call: "Seal", role: security.Admin, request: `{"value": "text"}`, shows: "sealed"},
 }
@@ -125,7 +129,8 @@ func (c caller) ask(t *testing.T, name, request, owner string) (string, codes.Co
 		return of.New().Interface()
 	}
 	question, answer := message(method.Input()), message(method.Output())
-	if err := protojson.Unmarshal([]byte(request), question); err != nil {
+	toIDs, toNames := c.company.trials()
+	if err := protojson.Unmarshal([]byte(toIDs(request)), question); err != nil {
 		t.Fatalf("%s: %v", request, err)
 	}
 	if owner != "" {
@@ -140,10 +145,10 @@ func (c caller) ask(t *testing.T, name, request, owner string) (string, codes.Co
 		err = c.Invoke(ctx, call.Method(), question, answer)
 	}
 	if err != nil {
-		return fmt.Sprint(err, status.Convert(err).Details()), status.Code(err)
+		return toNames(fmt.Sprint(err, status.Convert(err).Details())), status.Code(err)
 	}
 	wire, _ := proto.Marshal(answer) // JSON has documents only in base64.
-	return protojson.Format(answer) + string(wire), codes.OK
+	return toNames(protojson.Format(answer) + string(wire)), codes.OK
 }
 
 func (c caller) context(t *testing.T) (context.Context, context.CancelFunc) {
@@ -314,6 +319,9 @@ func (c *company) watchesOnlyItsOwn(t *testing.T, token caller) {
 	if _, err := c.admin.Apply(t.Context(), &pharosv1.ApplyRequest{Owner: shop.owner, Document: []byte("pools: []"), AllowEmpty: true}); err != nil {
 		t.Fatal(err)
 	}
+	if _, err := c.admin.EndTrial(t.Context(), &pharosv1.EndTrialRequest{}); err != nil {
+		t.Fatal(err)
+	}
 	withoutShop := platform.fill(teamDocument) + platformRest + blog.fill(grant)
 	c.applies(t, platform, withoutShop)
 	for err == nil {
@@ -326,6 +334,12 @@ func (c *company) watchesOnlyItsOwn(t *testing.T, token caller) {
 		c.applies(t, platform, step.document)
 		if told, code := token.ask(t, "Status", `{}`, ""); code != codes.Unauthenticated || !strings.Contains(told, step.want) {
 			t.Errorf("the token of the former shop: %s, want %q", told, step.want)
+		}
+	}
+	successor := c.caller(t, shop.owner, security.Admin)
+	for _, call := range []string{"AuditLog", "Logs", "WAFReport", "History"} {
+		if told, code := successor.ask(t, call, `{}`, ""); code != codes.OK || strings.Contains(told, "shop-") {
+			t.Errorf("%s for a later team of the same name: %s", call, told)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func (o team) fill(text string) string {
 // teamDocument has a route on the shared listener, and a listener of the team's own. One server and the CA do not work.
 const teamDocument = `
 certificates:
-  - {name: NAME-cert, acme: {domains: [NAME.example.com], terms_agreed: true, directory: "https://NET.0.1:8080/"}}
+  - {name: NAME-cert, acme: {domains: [NAME.example.com], terms_agreed: true, directory: "https://10.64.0.1:9/"}}
 pools:
   - {name: NAME-pool, servers: [{name: a, address: "NET.0.1:8080"}, {name: b, address: "NET.0.2:8080"}]}
   - {name: NAME-dead, health_check: {interval: 100ms, fall: 1}, servers: [{name: a, address: "NET.0.3:9"}]}
@@ -141,7 +141,7 @@ func (c *company) applies(t *testing.T, o team, document string) {
 		Owner: o.owner, Document: []byte(document), Comment: o.name + "-change", Wait: true, WaitTimeout: durationpb.New(patience),
 	})
 	if err != nil || !answer.GetNodes()[0].GetApplied() {
-		t.Fatalf("the document of %s: %v, %v", o.name, answer, err)
+		t.Fatalf("the document of %s: %v, %#v", o.name, answer, err)
 	}
 }
 
