@@ -2,7 +2,6 @@ package canary
 
 import (
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/config"
@@ -82,27 +81,4 @@ func (a *Account) Look(node string, cfg config.Config, canaries map[string]strin
 		}
 	}
 	a.Counts = sums
-}
-
-// Grantee returns a function that tells which owner has the grant for a host on a listener, or nil if it is not shared.
-func Grantee(cfg config.Config, listener string) func(host string) string {
-	owners := map[string]string{}
-	for _, o := range cfg.Owners {
-		if slices.Contains(o.Listeners, listener) {
-			for _, host := range o.Hosts {
-				owners[strings.ToLower(host)] = o.Name
-			}
-		}
-	}
-	if len(owners) == 0 {
-		return nil
-	}
-	return func(host string) string {
-		owner, more := owners[host], true
-		for owner == "" && more {
-			_, host, more = strings.Cut(host, ".")
-			owner = owners["*."+host]
-		}
-		return owner
-	}
 }

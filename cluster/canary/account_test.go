@@ -14,8 +14,8 @@ var sharedCluster = config.Config{
 	},
 	Pools: []config.Pool{{Name: "blog", Owner: "blog"}, {Name: "shop", Owner: "shop"}},
 	Owners: []config.Owner{
-		{Name: "blog", Listeners: []string{"web"}, Hosts: []string{"blog.example.com"}},
-		{Name: "shop", Listeners: []string{"web"}, Hosts: []string{"*.shop.example.com"}},
+		{Name: "blog", Listeners: []string{"web"}},
+		{Name: "shop", Listeners: []string{"web"}},
 	},
 }
 
@@ -70,17 +70,5 @@ func TestTheErrorsOfAnEndedCanaryNeverCountForThePlatform(t *testing.T) {
 	}
 	if shop, blog := a.Counts[Subject{Route, "web/shop"}], a.Counts[Subject{Route, "web/blog"}]; shop.Requests != 100 || blog.Requests != 30 {
 		t.Errorf("shop has %d requests, and blog %d", shop.Requests, blog.Requests)
-	}
-}
-
-func TestWhoHasTheGrantForAHost(t *testing.T) {
-	ownerOf := Grantee(sharedCluster, "web")
-	for host, want := range map[string]string{"blog.example.com": "blog", "a.blog.example.com": "", "a.shop.example.com": "shop", "shop.example.com": "", "": ""} {
-		if got := ownerOf(host); got != want {
-			t.Errorf("%q belongs to %q, want %q", host, got, want)
-		}
-	}
-	if Grantee(sharedCluster, "db") != nil {
-		t.Error("listener db counts as shared")
 	}
 }

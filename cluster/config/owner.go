@@ -43,6 +43,15 @@ func OwnerName(owner string) string {
 // Grant returns the grant of an owner, or nil.
 func (c Config) Grant(owner string) *Owner { return objects.Find(c.Owners, owner) }
 
+// HostOwners returns a function that tells which owner has the grant for a host on a listener, or nil if it is not shared.
+func (c Config) HostOwners(listener string) func(host string) string {
+	users := objects.Filter(c.Owners, func(i int) bool { return slices.Contains(c.Owners[i].Listeners, listener) })
+	if len(users) == 0 {
+		return nil
+	}
+	return hostsOf(users).Holder
+}
+
 // Extends reports whether a listener in an owner's document only adds routes and certificates to a shared listener.
 func (l *Listener) Extends() bool { return l.VIP == "" && l.Port == 0 && l.Protocol == "" }
 

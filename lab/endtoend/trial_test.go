@@ -87,7 +87,8 @@ func TestTrialsOfOwners(t *testing.T) {
 		document := fmt.Sprintf("listeners: [{name: web, routes: [{name: %s, host: %[1]s.example.com, pool: %s}]}]\npools: [{name: %[2]s, servers: [{name: s, address: %q}]}]\n", owner, pool, server)
 		return append([]string{"pharos", "apply", "--owner", owner, "-f", s.write(owner+".yaml", document)}, flags...)
 	}
-	s.must("n1", "pharos", "apply", "-f", s.clusterYAML("listeners:\n", grants+"listeners:\n"))
+	web := "listeners:\n  - {name: web, vip: web, port: 80, protocol: http, "
+	s.must("n1", "pharos", "apply", "-f", s.clusterYAML(web+"pool: web}", grants+web+"routes: [{name: vip, host: 198.51.100.1, pool: web}]}"))
 	s.must("n1", apply("blog", "blog1", "10.0.21.2:8080")...)
 	s.must("n1", apply("shop", "shop1", "10.0.21.2:8080", "--wait")...)
 	before, shop := s.version("n1"), s.startShopping("shop.example.com")
@@ -138,6 +139,13 @@ func TestTrialsOfOwners(t *testing.T) {
 	failed := blog.take()
 	if delete(failed, "n2"); len(failed)+len(shop.take()) > 0 {
 		t.Errorf("other clients than those of blog on n2 had errors: blog's from %v", failed)
+	}
+
+	// Requests that lose their route count for the owner of their host.
+	lost := s.write("lost.yaml", "pools: [{name: blog1, servers: [{name: s, address: \"10.0.21.2:8080\"}]}]\n")
+	s.refused("n1", []string{"pharos", "apply", "--owner", "blog", "-f", lost, "--canary", "1m"}, "rolled back")
+	if out := s.must("n1", "pharos", "trial", "--owner", "blog"); !strings.Contains(out, "more errors") {
+		t.Errorf("the canary without its route ended so:\n%s", out)
 	}
 
 	s.must("n1", apply("blog", "blog3", "10.0.23.2:8080", "--confirm", "1h")...)

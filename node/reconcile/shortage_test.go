@@ -96,6 +96,24 @@ func TestWhoWithdrawsForLackOfServers(t *testing.T) {
 	}
 }
 
+func TestACanaryKeepsItsVIPOnlyForThePoolsOfItsOwner(t *testing.T) {
+	for owner, withdraws := range map[string]bool{config.Platform: false, "shop": false, "blog": true} {
+		synctest.Test(t, func(t *testing.T) {
+			d := nodetest.TwoPools(1, nil)
+			c := d.Snapshot.Config
+			d.Snapshot.Config = config.Config{VIPs: c.VIPs, Neighbors: c.Neighbors, Owners: []config.Owner{{Name: "blog"}, {Name: "shop"}}}.
+				With("shop", config.Config{Listeners: c.Listeners, Pools: c.Pools})
+			began := time.Now().Add(time.Second)
+			p, r := announcing(t, d.WithTrials(&fsm.Trial{ID: "t", Owner: owner, Canary: "n1", Began: began, Expires: began.Add(time.Hour)}))
+			p.lack(r, "shop")
+			time.Sleep(time.Minute)
+			if journal := p.take(); slices.Equal(journal, []string{withdrawn}) != withdraws || len(r.View().Trials) != 1 {
+				t.Errorf("with the canary of %q, the journal is %q, want a withdrawal: %v", owner, journal, withdraws)
+			}
+		})
+	}
+}
+
 // The nodes check a server at different times, so each restart of a pool's only server makes them differ twice.
 func TestAServerThatFailsForAllNodesMovesNoVIP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -38,7 +38,7 @@ func (c *TrialCounter) look(t *fsm.Trial, self string, cfg config.Config, canari
 	if c.accounts[t.ID] == nil {
 		c.accounts[t.ID] = &canary.Account{Owner: t.Owner}
 	}
-	c.Proxy.BeginTallies(func(listener string) func(string) string { return canary.Grantee(cfg, listener) }) // also for what is new since
+	c.Proxy.BeginTallies(cfg.HostOwners) // also for what is new since
 	tallies, counters := c.Proxy.Tallies(), map[canary.Subject]canary.Counts{}
 	for kind, all := range map[string]map[string]tally.Counts{canary.Listener: tallies.Listeners, canary.Route: tallies.Routes, canary.Pool: tallies.Pools} {
 		for name, counts := range all {

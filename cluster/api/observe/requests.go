@@ -74,8 +74,8 @@ func (s *Service) CompareRequests(ctx context.Context, request *pharosv1.Compare
 	}
 	if !redact.SeesSecrets(ctx) {
 		running := []config.Config{cfg, state.Snapshot.Config}
-		if state.Trial != nil {
-			running = append(running, config.Config(state.Trial.Patch.Objects))
+		for _, t := range state.Trials() {
+			running = append(running, config.Config(t.Patch.Objects))
 		}
 		redact.Moves(response.GetMoves(), running...)
 	}
