@@ -84,9 +84,3 @@ func measureView(m canary.Measured) *pharosv1.TrialMeasure {
 		Requests: m.Requests, Errors: m.Errors, Median: durationpb.New(m.Median), P95: durationpb.New(m.P95), Healthy: int32(m.Healthy), Servers: int32(m.Servers),
 	}
 }
-
-// RunningTrial describes the trial that the platform runs; nil: none.
-func RunningTrial(state fsm.State) *pharosv1.Trial {
-	own, _ := RunningTrials(state, config.Platform)
-	return own
-}
