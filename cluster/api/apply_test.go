@@ -397,3 +397,5 @@ func TestApplyWaitForANodeThatDies(t *testing.T) {
 		t.Errorf("n2: %v", n)
 	}
 }
+
+func (*fakeNode) OwnerErrors() map[string]string { return nil }

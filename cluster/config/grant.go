@@ -425,11 +425,11 @@ func (g *confinement) onShared(k *grant.Key, text string) {
 			refuse(true, "exceed limits.body of", fmt.Sprintf("write 1 to %d", most))
 		}
 	case "Route.auth":
-		refuse(l.Auth != nil && on(l.Auth.Enabled), "replace the auth of", "remove it")
+		refuse(l.Auth != nil && on(l.Auth.Enabled) && !on(r.Auth.Enabled), "switch off the auth of", "remove it")
 	case "Need.respond":
 		refuse(l.Auth != nil && on(l.Auth.Enabled), "respond without the auth of", "remove it, or use failure_pages")
 	case "Route.waf":
-		refuse(l.WAF != nil && on(l.WAF.Enabled), "replace the waf of", "remove it, and ask the platform for exclusions")
+		refuse(l.WAF != nil && on(l.WAF.Enabled) && !on(r.WAF.Enabled), "switch off the waf of", "remove it, and ask the platform for exclusions")
 	default: // grant.Header
 		refuse(l.HSTS != nil && strings.EqualFold(text, "Strict-Transport-Security"), "change the hsts of", "remove it")
 	}

@@ -102,11 +102,11 @@ type Route struct {
 
 	Mirror   *Mirror   `json:"mirror"`                  // traffic mirroring (shadowing): sends copies of requests to another pool; it needs `pool` or `split`
 	Rewrite  *Rewrite  `json:"rewrite" role:"template"` // rewrites URLs, headers and response bodies; it needs `pool` or `split`, or for responses, `files`
-	Auth     *Auth     `json:"auth"`                    // requires authentication, and replaces the listener's auth
+	Auth     *Auth     `json:"auth"`                    // requires authentication, and replaces the listener's auth; an owner's route adds to that of a shared listener
 	Tracing  *Traced   `json:"tracing"`                 // overrides the listener's tracing
 	Compress *Compress `json:"compress"`                // compresses responses, and replaces the listener's compress; it needs `pool`, `split` or `files`
 	Cache    *Cache    `json:"cache"`                   // caches responses in memory; it needs `pool` or `split`
-	WAF      *WAF      `json:"waf"`                     // the web application firewall, which replaces the listener's waf; it needs `pool`, `split` or `files`
+	WAF      *WAF      `json:"waf"`                     // the web application firewall, which replaces the listener's waf, or in an owner's route adds to that of a shared listener; it needs `pool`, `split` or `files`
 }
 
 // Need requires a number of available servers in a pool, as seen by the node that handles the request. Only servers that

@@ -146,7 +146,7 @@ func TestExplainSaysWhyAnOwnersRouteWinsOrLoses(t *testing.T) {
 	g := newGuardRig(t)
 	g.listenShared(t, "", "host: shop.example, path: /login, APP", "path: /staff, APP, limits: [{rate: 100}]", "shop: path: /login/x, APP", "shop: APP", "blog: APP")
 	for path, want := range map[string]struct{ route, other, why string }{
-		"/login/x": {"r0", "r2", "the platform's routes that name the host come first"},
+		"/login/x": {"r0", "r2", "its routes that name the host come first"},
 		"/staff":   {"r3", "r1", "the guards of this one apply too"},
 	} {
 		got, err := g.Explain(explain.Request{To: g.at, From: netip.MustParseAddr("192.0.2.1"), Head: []byte("GET " + path + " HTTP/1.1\r\nHost: shop.example\r\n\r\n")})

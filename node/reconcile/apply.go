@@ -137,6 +137,9 @@ func (r *Reconciler) proxyConfig(desired fsm.Desired) (proxy.Config, error) {
 		return proxy.Config{}, err
 	}
 	plan.AddChallenges(&pc, desired.Snapshot.Config, desired.ACME)
+	for _, err := range r.parts.unbound {
+		pc.Listeners = slices.DeleteFunc(slices.Clone(pc.Listeners), func(l proxy.Listener) bool { return l.Name == err.Listener })
+	}
 	if r.drained {
 		pc.Listeners = nil
 	}

@@ -33,7 +33,7 @@ const (
 )
 
 func (s substitute) String() string {
-	return [...]string{lastWorking: "its previous objects stay in effect", withoutListeners: "its own listeners are closed", nothing: "none of its objects is served"}[s]
+	return [...]string{lastWorking: "the previous ones stay in effect", withoutListeners: "its own listeners are closed", nothing: "none is served"}[s]
 }
 
 // Substitutes has what runs in place of the parts of some owners, by owner. Each has only the part as its configuration,
@@ -47,8 +47,10 @@ type ownerParts struct {
 	save        func(Substitutes)
 	failures    map[string]error // by owner. A View shares it, so it is replaced and never changed.
 	wanted      config.Config    // the configuration without substitutes
-	retryAt     time.Time
-	validator   incremental.Validator
+	// unbound has the temporary listeners for ACME challenges that are left out. Any owner's order can ask for one.
+	unbound   []*proxy.BindError
+	retryAt   time.Time
+	validator incremental.Validator
 }
 
 // whole returns the state without substitutes for the one that runs. Other nodes and the next process must get that one.
@@ -59,12 +61,14 @@ func (o *ownerParts) whole(running fsm.Desired) fsm.Desired {
 	return running
 }
 
-func (o *ownerParts) due(now time.Time) bool { return len(o.failures) > 0 && !now.Before(o.retryAt) }
+func (o *ownerParts) due(now time.Time) bool {
+	return len(o.failures)+len(o.unbound) > 0 && !now.Before(o.retryAt)
+}
 
 // serveParts is like serve, but replaces the parts of the owners that make it fail. It returns the state that runs.
 func (r *Reconciler) serveParts(ctx context.Context, desired fsm.Desired) (fsm.Desired, error) {
 	o := &r.parts
-	if len(desired.Snapshot.Config.Owners)+len(o.substitutes) == 0 {
+	if o.unbound = nil; len(desired.Snapshot.Config.Owners)+len(o.substitutes)+len(o.failures) == 0 {
 		return desired, r.serve(ctx, desired)
 	}
 	o.retryAt, r.names.Wanted = time.Now().Add(retryInterval), nil
@@ -72,13 +76,17 @@ func (r *Reconciler) serveParts(ctx context.Context, desired fsm.Desired) (fsm.D
 	used, causes, substitutes := map[string]substitute{}, map[string]error{}, Substitutes{}
 	for err := r.serve(ctx, mixed); err != nil; err = r.serve(ctx, mixed) {
 		r.translated = translated // Otherwise the proxy would rebuild what continues to run.
-		owner := r.culprit(mixed, err)
+		if bind, is := errors.AsType[*proxy.BindError](err); is && mixed.Snapshot.Config.Index().Listener(bind.Listener) == nil {
+			o.unbound = append(o.unbound, bind)
+			continue
+		}
+		owner, cause := r.culprit(mixed, err)
 		if owner == config.Platform || used[owner] == nothing {
 			return desired, err
 		}
 		wanted := partOf(desired, owner)
 		if used[owner] == 0 {
-			causes[owner], r.names.Wanted = err, append(r.names.Wanted, wanted.Snapshot.Config.Pools...)
+			causes[owner], r.names.Wanted = cause, append(r.names.Wanted, wanted.Snapshot.Config.Pools...)
 		}
 		substitutes[owner], used[owner] = r.nextSubstitute(used[owner], owner, wanted, mixed.Snapshot.Config)
 		mixed = withPart(mixed, owner, substitutes[owner])
@@ -92,7 +100,7 @@ func (r *Reconciler) serveParts(ctx context.Context, desired fsm.Desired) (fsm.D
 			causes[owner] = before // It tells best what the substitute is.
 			continue
 		}
-		causes[owner] = fmt.Errorf("the configuration of owner %s cannot be applied, so %s: %w", owner, used[owner], err)
+		causes[owner] = fmt.Errorf("%s: its newest objects cannot be applied, so %s: %w", config.OwnerName(owner), used[owner], err)
 		r.logger.Error("an owner's part of the configuration could not be applied", "owner", owner, "version", desired.Snapshot.Version, "error", err)
 	}
 	o.failures, o.wanted = causes, desired.Snapshot.Config
@@ -103,16 +111,16 @@ func (r *Reconciler) serveParts(ctx context.Context, desired fsm.Desired) (fsm.D
 	return mixed, nil
 }
 
-// culprit returns the owner because of which a state was refused with an error.
-func (r *Reconciler) culprit(d fsm.Desired, err error) string {
+// culprit returns the owner because of which a state was refused with an error, and a cause that concerns only that owner.
+func (r *Reconciler) culprit(d fsm.Desired, err error) (owner string, cause error) {
 	c := d.Snapshot.Config
 	if bind, is := errors.AsType[*proxy.BindError](err); is {
-		return c.Index().OwnerOf("listener", bind.Listener)
+		return c.Index().OwnerOf("listener", bind.Listener), err
 	}
 	alone := d
 	alone.Snapshot.Config = config.Config{}
 	if _, err := plan.Translate(alone, r.secrets); err != nil {
-		return config.Platform // The node cannot even open the shared keys.
+		return config.Platform, err // The node cannot even open the shared keys.
 	}
 	// Owners have no files, so all else that depends on the node is whether it can decrypt and load their secrets.
 	for _, grant := range c.Owners {
@@ -122,11 +130,17 @@ func (r *Reconciler) culprit(d fsm.Desired, err error) string {
 		}
 		alone.Snapshot.Config = config.Config{Owners: c.Owners}.With(grant.Name, config.Config{Certificates: part.Certificates, Pools: part.Pools})
 		pc, err := plan.Translate(alone, r.secrets)
-		if _, sealed := r.secrets.OpenConfig(config.Config{Listeners: part.Listeners}); err != nil || sealed != nil || len(pc.FieldErrors()) > 0 {
-			return grant.Name
+		if err == nil {
+			_, err = r.secrets.OpenConfig(config.Config{Listeners: part.Listeners})
+		}
+		if refusals := pc.FieldErrors(); err == nil && len(refusals) > 0 {
+			err = refusals[0]
+		}
+		if err != nil {
+			return grant.Name, err
 		}
 	}
-	return config.Platform
+	return config.Platform, err
 }
 
 // nextSubstitute returns the substitute for an owner's part in c, after another one has failed.
@@ -176,6 +190,9 @@ func withPart(d fsm.Desired, owner string, part fsm.Desired) fsm.Desired {
 func (o *ownerParts) warnings() (all []string) {
 	for _, owner := range slices.Sorted(maps.Keys(o.failures)) {
 		all = append(all, o.failures[owner].Error())
+	}
+	for _, err := range o.unbound {
+		all = append(all, "ACME challenges cannot be answered: "+err.Error())
 	}
 	return all
 }

@@ -24,9 +24,9 @@ import (
 	"github.com/pharos-lb/pharos/proxy"
 )
 
-// withOwners returns a state in which the owners shop and blog each have a pool and a route on the platform's listener,
+// twoOwners returns a state in which the owners shop and blog each have a pool and a route on the platform's listener,
 // and a listener of their own at a port, unless that is 0. The shop's ports are 1000 to 1999, and the blog's 2000 to 2999.
-func withOwners(version uint64, shop, blog uint16) fsm.Desired {
+func twoOwners(version uint64, shop, blog uint16) fsm.Desired {
 	c := nodetest.OneVIP(version, "a").Snapshot.Config
 	for i, owner := range []string{"shop", "blog"} {
 		hosts, first := []string{owner + ".example"}, uint16(1000*(i+1))
@@ -84,13 +84,13 @@ func TestAnOwnersPortInUseBlocksNobodyElse(t *testing.T) {
 		p := newFakes()
 		r := reconcilerFor(t, p, false)
 		p.occupy(1001, 2002)
-		r.Offer(withOwners(1, 1000, 2000))
+		r.Offer(twoOwners(1, 1000, 2000))
 		wantServed(t, r, "1 http-a:2 blog2000:0 shop1000:0")
-		r.Offer(withOwners(2, 1001, 2000))
+		r.Offer(twoOwners(2, 1001, 2000))
 		wantServed(t, r, "2 http-a:2 blog2000:0 shop1000:0", "shop")
-		r.Offer(withOwners(3, 1001, 2001))
+		r.Offer(twoOwners(3, 1001, 2001))
 		wantServed(t, r, "3 http-a:2 blog2001:0 shop1000:0", "shop")
-		wanted := withOwners(4, 1001, 2002)
+		wanted := twoOwners(4, 1001, 2002)
 		r.Offer(wanted)
 		wantServed(t, r, "4 http-a:2 blog2001:0 shop1000:0", "blog", "shop")
 		if !r.View().Desired.Snapshot.Config.Is(wanted.Snapshot.Config) {
@@ -122,7 +122,7 @@ func TestWithoutAWorkingPartAnOwnerKeepsItsSharedRoutes(t *testing.T) {
 		p := newFakes()
 		r := reconcilerFor(t, p, false)
 		p.occupy(1000)
-		r.Restore(withOwners(1, 1000, 2000))
+		r.Restore(twoOwners(1, 1000, 2000))
 		wantServed(t, r, "1 http-a:2 blog2000:0", "shop")
 	})
 }
@@ -132,9 +132,9 @@ func TestASubstituteNeverTakesWhatHasPassedToAnotherOwner(t *testing.T) {
 		p := newFakes()
 		r := reconcilerFor(t, p, false)
 		p.occupy(1001)
-		r.Offer(withOwners(1, 1000, 2000))
+		r.Offer(twoOwners(1, 1000, 2000))
 		synctest.Wait()
-		d := withOwners(2, 1001, 2000)
+		d := twoOwners(2, 1001, 2000)
 		d.Snapshot.Config.Index().Listener("blog2000").Name = "shop1000"
 		r.Offer(d)
 		wantServed(t, r, "2 http-a:2 shop1000:0", "shop")
@@ -154,12 +154,35 @@ func TestAnOwnersBrokenCertificateBlocksNobodyElse(t *testing.T) {
 			return nil
 		}
 		r := reconcilerFor(t, p, false)
-		r.Offer(withOwners(1, 1000, 2000))
+		r.Offer(twoOwners(1, 1000, 2000))
 		synctest.Wait()
-		d := withOwners(2, 1001, 2001)
+		d := twoOwners(2, 1001, 2001)
 		d.Snapshot.Config.Certificates = []config.Certificate{{Name: "c", Owner: "shop", Chain: "damaged", Key: "damaged"}}
 		r.Offer(d)
 		wantServed(t, r, "2 http-a:2 blog2001:0 shop1000:0", "shop")
+	})
+}
+
+func TestAnOwnersACMEOrderBlocksNobodyIfPort80IsInUse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newFakes()
+		r := reconcilerFor(t, p, false)
+		p.occupy(80)
+		d := twoOwners(1, 0, 2000)
+		c := &d.Snapshot.Config
+		c.Certificates = []config.Certificate{{Name: "c", Owner: "shop", ACME: &config.ACME{Domains: []string{"shop.example"}}}}
+		c.Listeners[0].Port, c.Listeners[0].Protocol, c.Listeners[0].TLS = 443, config.ProtocolHTTPS, &config.ListenerTLS{Certificates: []string{"c"}}
+		d.ACME = map[string]fsm.ACMECertificate{"c": {Order: &fsm.ACMEOrder{Challenges: []fsm.ACMEChallenge{{Type: string(config.ChallengeHTTP), Token: "t"}}}}}
+		r.Offer(d)
+		synctest.Wait()
+		if v := r.View(); v.Version != 1 || len(v.Warnings) != 1 || !strings.Contains(v.Warnings[0], "ACME") {
+			t.Errorf("version %d runs, with the warnings %q", v.Version, v.Warnings)
+		}
+		p.occupy()
+		time.Sleep(2 * retryInterval)
+		if wantServed(t, r, "1 http-a:2 blog2000:0"); len(r.proxy.Status().Listeners) != 3 {
+			t.Error("port 80 stays closed")
+		}
 	})
 }
 
@@ -168,9 +191,9 @@ func TestThePlatformsFailureIsNoOwners(t *testing.T) {
 		p := newFakes()
 		r := reconcilerFor(t, p, false)
 		p.occupy(81)
-		r.Offer(withOwners(1, 1000, 0))
+		r.Offer(twoOwners(1, 1000, 0))
 		synctest.Wait()
-		d := withOwners(2, 1001, 0)
+		d := twoOwners(2, 1001, 0)
 		d.Snapshot.Config.Listeners[0].Port = 81
 		r.Offer(d)
 		synctest.Wait()
@@ -190,13 +213,13 @@ func TestOtherOwnersCannotProlongAPostponement(t *testing.T) {
 		p := newFakes()
 		p.names = names
 		r := reconcilerFor(t, p, false)
-		appliedAfter(t, r, withOwners(1, 1000, 2000))
+		appliedAfter(t, r, twoOwners(1, 1000, 2000))
 		const every = 300 * time.Millisecond
 		for version, began := uint64(2), time.Now(); r.View().Version == 1; version++ {
 			if waited := time.Since(began); waited > discovery.NamesPatience+every {
 				t.Fatalf("the blog's change has waited for %v", waited)
 			}
-			d := withOwners(version, 1000, 2001)
+			d := twoOwners(version, 1000, 2001)
 			d.Snapshot.Config.Index().Pool("shop").Servers[0].Address = config.Endpoint(fmt.Sprintf("silent%d.internal:80", version))
 			r.Offer(d)
 			time.Sleep(every)
@@ -220,7 +243,7 @@ func TestAnOwnerTakesOnlyItsOwnVIPFromANode(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				d := withOwners(1, 1000, 2000)
+				d := twoOwners(1, 1000, 2000)
 				if d.Snapshot.Config.VIPs[0].MinHealthy = 1; c.edit != nil {
 					c.edit(&d.Snapshot.Config)
 				}

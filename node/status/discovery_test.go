@@ -70,3 +70,11 @@ func TestAServerIsCheckedAtTheAddressOfAName(t *testing.T) {
 		t.Errorf("the status is %v", all)
 	}
 }
+
+func TestStatusNamesAnAddressOutsideTheOwnersNetworks(t *testing.T) {
+	c := config.Config{Owners: []config.Owner{{Name: "shop"}}, Pools: []config.Pool{{Name: "app", Owner: "shop", Servers: []config.Server{{Name: "a", Address: "app.test:80"}}}}}
+	out := withNames(&pharosv1.NodeStatusResponse{Pools: []*pharosv1.PoolStatus{{Name: "app"}}}, c, nodetest.Book{"app.test": {"10.0.0.1"}})
+	if s := out.Pools[0].Servers[0]; s.State != "UNHEALTHY" || !strings.Contains(s.LookupError, "10.0.0.1 is not used, since it is outside the networks of owner shop") {
+		t.Errorf("got %v", s)
+	}
+}

@@ -35,6 +35,10 @@ func (r *Reporter) ExplainPath(q inquiry.Request) *pharosv1.PathExplanation {
 		return out
 	}
 	out.Vip = view.Config.Listeners[i].VIP
+	if out.ApplyError == "" && len(view.OwnerFailures) > 0 {
+		owner := cmp.Or(q.Owner, view.Config.Index().OwnerOf("route", out.GetListener()+"/"+out.GetRoute()), view.Config.Listeners[i].Owner)
+		out.ApplyError = r.OwnerErrors()[owner]
+	}
 	if k := slices.IndexFunc(view.Config.VIPs, func(v config.VIP) bool { return v.Name == out.GetVip() }); k >= 0 {
 		out.Announced = announces(view.Config.VIPs[k], r.Speaker.Status(), r.Holder.Status())
 	}

@@ -123,6 +123,15 @@ func (r *Reporter) statusWith(v *reconcile.View, traffic proxy.Status) *pharosv1
 // Running implements host.Node.
 func (r *Reporter) Running() config.Config { return r.Reconciler.View().Config }
 
+// OwnerErrors implements host.Node.
+func (r *Reporter) OwnerErrors() map[string]string {
+	all := map[string]string{}
+	for owner, err := range r.Reconciler.View().OwnerFailures {
+		all[owner] = err.Error()
+	}
+	return all
+}
+
 // Changes implements host.Node.
 func (r *Reporter) Changes() <-chan struct{} { return r.Reconciler.View().Replaced() }
 

@@ -336,7 +336,7 @@ func loadNotes(p *pool.Pool) []string {
 // mostRoutes is how many routes are looked at for their conditions. A listener may have thousands.
 const mostRoutes = 200
 
-const ownersOrder = "the platform's routes that name the host come first, then the owner's, then the platform's others"
+const ownersOrder = "the platform's guards and its routes that name the host come first, then the owner's routes, then the platform's others"
 
 // explainRoute adds the routes, and where the chosen one sends the request.
 func explainRoute(e *Result, at *frontend.Frontend, r *l7.Simulator, owner string) {

@@ -127,7 +127,7 @@ func (s *Service) apply(ctx context.Context, request *pharosv1.ApplyRequest, pre
 	release()
 	response.Version = result.Version
 	if request.GetWait() && result.Version > 0 { // every node starts with version 0
-		response.Nodes = s.Peers.AwaitRevision(ctx, result.Revision, timeout)
+		response.Nodes = s.Peers.AwaitOwner(ctx, note.Owner, result.Revision, timeout)
 	}
 	return response, nil
 }

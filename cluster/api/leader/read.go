@@ -179,9 +179,9 @@ func (s *Service) WaitApplied(ctx context.Context, request *pharosv1.WaitApplied
 			return nil, err
 		}
 	}
-	applied, applyError, err := s.Node.WaitApplied(ctx, request.GetRevision())
+	answer, err := s.Peers.AwaitHere(ctx, request.GetRevision())
 	if err != nil {
 		return nil, status.FromContextError(err).Err()
 	}
-	return &pharosv1.WaitAppliedResponse{AppliedRevision: applied, ApplyError: applyError}, nil
+	return answer, nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/calls"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/config"
 )
 
 // DeadFor is how long a member must be without heartbeats before calls stop waiting for it.
@@ -21,6 +22,11 @@ const DeadFor = 2 * time.Second
 
 // AwaitRevision asks all live members in parallel to answer when they run a revision.
 func (g *Group) AwaitRevision(ctx context.Context, revision uint64, timeout time.Duration) []*pharosv1.NodeApplied {
+	return g.AwaitOwner(ctx, config.Platform, revision, timeout)
+}
+
+// AwaitOwner is like AwaitRevision, but a member also fails if it runs the revision without an owner's part of it.
+func (g *Group) AwaitOwner(ctx context.Context, owner string, revision uint64, timeout time.Duration) []*pharosv1.NodeApplied {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	members := g.Live()
@@ -30,7 +36,7 @@ func (g *Group) AwaitRevision(ctx context.Context, revision uint64, timeout time
 		asked.Go(func() {
 			start := time.Now()
 			answer := &pharosv1.NodeApplied{Node: member.Name}
-			if reason := g.waitOne(ctx, member, revision); reason != nil {
+			if reason := g.waitOne(ctx, member, owner, revision); reason != nil {
 				answer.Reason = reason.Error()
 			} else {
 				answer.Applied = true
@@ -44,10 +50,10 @@ func (g *Group) AwaitRevision(ctx context.Context, revision uint64, timeout time
 }
 
 // waitOne waits for one member, as long as it is alive.
-func (g *Group) waitOne(ctx context.Context, member Member, revision uint64) error {
+func (g *Group) waitOne(ctx context.Context, member Member, owner string, revision uint64) error {
 	ctx, stop := g.WhileAlive(ctx, member.Name, DeadFor)
 	defer stop()
-	applied, applyError, err := g.askApplied(ctx, member, revision)
+	answer, err := g.askApplied(ctx, member, revision)
 	switch {
 	case err != nil && errors.Is(context.Cause(ctx), ErrDown):
 		return ErrDown
@@ -55,25 +61,35 @@ func (g *Group) waitOne(ctx context.Context, member Member, revision uint64) err
 		return errors.New("the node did not confirm the version in time")
 	case err != nil:
 		return errors.New(g.ReasonFor(member.Name, err))
-	case applied >= revision:
+	case answer.GetAppliedRevision() >= revision && answer.GetOwnerErrors()[owner] != "":
+		return errors.New(answer.GetOwnerErrors()[owner])
+	case answer.GetAppliedRevision() >= revision:
 		return nil
-	case applyError != "":
-		return errors.New(applyError)
+	case answer.GetApplyError() != "":
+		return errors.New(answer.GetApplyError())
 	default:
 		return errors.New("the node still runs an older version")
 	}
 }
 
-func (g *Group) askApplied(ctx context.Context, member Member, revision uint64) (uint64, string, error) {
+func (g *Group) askApplied(ctx context.Context, member Member, revision uint64) (*pharosv1.WaitAppliedResponse, error) {
 	if member.Name == g.Identity.Name() {
-		return g.Node.WaitApplied(ctx, revision)
+		return g.AwaitHere(ctx, revision)
 	}
 	conn, err := g.Pool.Conn(member.Name, member.Control)
 	if err != nil {
-		return 0, "", err
+		return nil, err
 	}
-	answer, err := pharosv1.NewPeerClient(conn).WaitApplied(ctx, &pharosv1.WaitAppliedRequest{Revision: revision}, grpc.WaitForReady(true))
-	return answer.GetAppliedRevision(), answer.GetApplyError(), err
+	return pharosv1.NewPeerClient(conn).WaitApplied(ctx, &pharosv1.WaitAppliedRequest{Revision: revision}, grpc.WaitForReady(true))
+}
+
+// AwaitHere waits until this node runs a revision or a later one, or has found that it cannot.
+func (g *Group) AwaitHere(ctx context.Context, revision uint64) (*pharosv1.WaitAppliedResponse, error) {
+	applied, applyError, err := g.Node.WaitApplied(ctx, revision)
+	if err != nil {
+		return nil, err
+	}
+	return &pharosv1.WaitAppliedResponse{AppliedRevision: applied, ApplyError: applyError, OwnerErrors: g.Node.OwnerErrors()}, nil
 }
 
 // late says whether a call failed because its time was over. The other node may notice the
@@ -85,7 +101,7 @@ func late(err error) bool {
 
 // AwaitMember waits until a member runs a revision or a later one, or has found that it cannot.
 func (g *Group) AwaitMember(ctx context.Context, name, address string, revision uint64) error {
-	_, _, err := g.askApplied(ctx, Member{Name: name, Control: address}, revision)
+	_, err := g.askApplied(ctx, Member{Name: name, Control: address}, revision)
 	return err
 }
 

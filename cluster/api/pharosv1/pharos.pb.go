@@ -9166,6 +9166,7 @@ type WaitAppliedResponse struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ApplyError      string                 `protobuf:"bytes,2,opt,name=apply_error,json=applyError,proto3" json:"apply_error,omitempty"`
 	AppliedRevision uint64                 `protobuf:"varint,3,opt,name=applied_revision,json=appliedRevision,proto3" json:"applied_revision,omitempty"`
+	OwnerErrors     map[string]string      `protobuf:"bytes,4,rep,name=owner_errors,json=ownerErrors,proto3" json:"owner_errors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // why the node runs the revision without the parts of these owners
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -9212,6 +9213,13 @@ func (x *WaitAppliedResponse) GetAppliedRevision() uint64 {
 		return x.AppliedRevision
 	}
 	return 0
+}
+
+func (x *WaitAppliedResponse) GetOwnerErrors() map[string]string {
+	if x != nil {
+		return x.OwnerErrors
+	}
+	return nil
 }
 
 type SubmitRequest struct {
@@ -15371,11 +15379,15 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\"6\n" +
 	"\x12WaitAppliedRequest\x12\x1a\n" +
-	"\brevision\x18\x02 \x01(\x04R\brevisionJ\x04\b\x01\x10\x02\"g\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevisionJ\x04\b\x01\x10\x02\"\xfb\x01\n" +
 	"\x13WaitAppliedResponse\x12\x1f\n" +
 	"\vapply_error\x18\x02 \x01(\tR\n" +
 	"applyError\x12)\n" +
-	"\x10applied_revision\x18\x03 \x01(\x04R\x0fappliedRevisionJ\x04\b\x01\x10\x02\")\n" +
+	"\x10applied_revision\x18\x03 \x01(\x04R\x0fappliedRevision\x12R\n" +
+	"\fowner_errors\x18\x04 \x03(\v2/.pharos.v1.WaitAppliedResponse.OwnerErrorsEntryR\vownerErrors\x1a>\n" +
+	"\x10OwnerErrorsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x01\x10\x02\")\n" +
 	"\rSubmitRequest\x12\x18\n" +
 	"\acommand\x18\x01 \x01(\fR\acommand\">\n" +
 	"\x0eSubmitResponse\x12\x14\n" +
@@ -15906,7 +15918,7 @@ func file_cluster_api_pharosv1_pharos_proto_rawDescGZIP() []byte {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescData
 }
 
-var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 204)
+var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 205)
 var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
 	(*Fault)(nil),                     // 0: pharos.v1.Fault
 	(*Faults)(nil),                    // 1: pharos.v1.Faults
@@ -16111,15 +16123,16 @@ var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
 	nil,                               // 200: pharos.v1.NodeAuditRequest.AfterEntry
 	nil,                               // 201: pharos.v1.NodeAuditResponse.LastEntry
 	nil,                               // 202: pharos.v1.NodeAuditResponse.LinesEntry
-	nil,                               // 203: pharos.v1.KnownCertificates.NodesEntry
-	(*durationpb.Duration)(nil),       // 204: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 205: google.protobuf.Timestamp
+	nil,                               // 203: pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
+	nil,                               // 204: pharos.v1.KnownCertificates.NodesEntry
+	(*durationpb.Duration)(nil),       // 205: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 206: google.protobuf.Timestamp
 }
 var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	0,   // 0: pharos.v1.Faults.faults:type_name -> pharos.v1.Fault
-	204, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
-	204, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
-	204, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
+	205, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
+	205, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
+	205, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
 	12,  // 4: pharos.v1.BeginTrialResponse.trial:type_name -> pharos.v1.Trial
 	21,  // 5: pharos.v1.BeginTrialResponse.changes:type_name -> pharos.v1.Change
 	23,  // 6: pharos.v1.BeginTrialResponse.nodes:type_name -> pharos.v1.NodeApplied
@@ -16128,51 +16141,51 @@ var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	21,  // 9: pharos.v1.GetTrialResponse.changes:type_name -> pharos.v1.Change
 	117, // 10: pharos.v1.GetTrialResponse.unasked:type_name -> pharos.v1.Unasked
 	12,  // 11: pharos.v1.GetTrialResponse.owner_trials:type_name -> pharos.v1.Trial
-	205, // 12: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
-	205, // 13: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
-	204, // 14: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
+	206, // 12: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
+	206, // 13: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
+	205, // 14: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
 	13,  // 15: pharos.v1.Trial.figures:type_name -> pharos.v1.TrialFigure
 	14,  // 16: pharos.v1.TrialFigure.canary:type_name -> pharos.v1.TrialMeasure
 	14,  // 17: pharos.v1.TrialFigure.others:type_name -> pharos.v1.TrialMeasure
-	204, // 18: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
-	204, // 19: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
+	205, // 18: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
+	205, // 19: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
 	17,  // 20: pharos.v1.NodeTrialResponse.counts:type_name -> pharos.v1.TrialCounts
 	19,  // 21: pharos.v1.NodeTrialResponse.pools:type_name -> pharos.v1.PoolServers
 	20,  // 22: pharos.v1.NodeTrialResponse.troubles:type_name -> pharos.v1.TrialTrouble
 	18,  // 23: pharos.v1.TrialCounts.latency:type_name -> pharos.v1.TrialBucket
-	204, // 24: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
-	204, // 25: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
-	204, // 26: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
+	205, // 24: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
+	205, // 25: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
+	205, // 26: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
 	21,  // 27: pharos.v1.ApplyResponse.changes:type_name -> pharos.v1.Change
 	23,  // 28: pharos.v1.ApplyResponse.nodes:type_name -> pharos.v1.NodeApplied
-	204, // 29: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
-	204, // 30: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
+	205, // 29: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
+	205, // 30: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
 	30,  // 31: pharos.v1.HistoryResponse.records:type_name -> pharos.v1.HistoryRecord
 	12,  // 32: pharos.v1.HistoryResponse.trial:type_name -> pharos.v1.Trial
 	33,  // 33: pharos.v1.HistoryResponse.drains:type_name -> pharos.v1.AuditRecord
 	12,  // 34: pharos.v1.HistoryResponse.owner_trials:type_name -> pharos.v1.Trial
-	205, // 35: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
+	206, // 35: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
 	21,  // 36: pharos.v1.HistoryRecord.changes:type_name -> pharos.v1.Change
-	205, // 37: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
-	204, // 38: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
+	206, // 37: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
+	205, // 38: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
 	33,  // 39: pharos.v1.AuditLogResponse.records:type_name -> pharos.v1.AuditRecord
 	117, // 40: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
-	205, // 41: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
-	205, // 42: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
-	205, // 43: pharos.v1.AuditRecord.until:type_name -> google.protobuf.Timestamp
+	206, // 41: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
+	206, // 42: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
+	206, // 43: pharos.v1.AuditRecord.until:type_name -> google.protobuf.Timestamp
 	200, // 44: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
-	204, // 45: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
+	205, // 45: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
 	201, // 46: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
 	202, // 47: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
-	205, // 48: pharos.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	205, // 49: pharos.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
-	204, // 50: pharos.v1.LogsRequest.wait:type_name -> google.protobuf.Duration
+	206, // 48: pharos.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	206, // 49: pharos.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
+	205, // 50: pharos.v1.LogsRequest.wait:type_name -> google.protobuf.Duration
 	39,  // 51: pharos.v1.LogsResponse.entries:type_name -> pharos.v1.LogEntry
 	38,  // 52: pharos.v1.LogsResponse.gaps:type_name -> pharos.v1.LogGap
 	117, // 53: pharos.v1.LogsResponse.unasked:type_name -> pharos.v1.Unasked
-	205, // 54: pharos.v1.LogGap.until:type_name -> google.protobuf.Timestamp
-	205, // 55: pharos.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
-	204, // 56: pharos.v1.LogEntry.total:type_name -> google.protobuf.Duration
+	206, // 54: pharos.v1.LogGap.until:type_name -> google.protobuf.Timestamp
+	206, // 55: pharos.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
+	205, // 56: pharos.v1.LogEntry.total:type_name -> google.protobuf.Duration
 	39,  // 57: pharos.v1.NodeLogsResponse.entries:type_name -> pharos.v1.LogEntry
 	38,  // 58: pharos.v1.NodeLogsResponse.gaps:type_name -> pharos.v1.LogGap
 	53,  // 59: pharos.v1.StatusResponse.node:type_name -> pharos.v1.NodeStatusResponse
@@ -16180,36 +16193,36 @@ var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	12,  // 61: pharos.v1.StatusResponse.trial:type_name -> pharos.v1.Trial
 	45,  // 62: pharos.v1.StatusResponse.registry:type_name -> pharos.v1.RegistryStatus
 	12,  // 63: pharos.v1.StatusResponse.owner_trials:type_name -> pharos.v1.Trial
-	205, // 64: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
+	206, // 64: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
 	46,  // 65: pharos.v1.RegistryStatus.pools:type_name -> pharos.v1.RegistryPool
-	205, // 66: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
+	206, // 66: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
 	47,  // 67: pharos.v1.RegistryPool.waiting:type_name -> pharos.v1.PoolChange
-	205, // 68: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
-	205, // 69: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
-	205, // 70: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
+	206, // 68: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
+	206, // 69: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
+	206, // 70: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
 	62,  // 71: pharos.v1.NodeStatusResponse.vips:type_name -> pharos.v1.VIPStatus
 	65,  // 72: pharos.v1.NodeStatusResponse.sessions:type_name -> pharos.v1.SessionStatus
 	74,  // 73: pharos.v1.NodeStatusResponse.listeners:type_name -> pharos.v1.ListenerStatus
 	75,  // 74: pharos.v1.NodeStatusResponse.pools:type_name -> pharos.v1.PoolStatus
 	59,  // 75: pharos.v1.NodeStatusResponse.steering:type_name -> pharos.v1.SteeringStatus
-	205, // 76: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
-	205, // 77: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
+	206, // 76: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
+	206, // 77: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
 	54,  // 78: pharos.v1.NodeStatusResponse.certificates:type_name -> pharos.v1.CertificateStatus
-	205, // 79: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
-	205, // 80: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
+	206, // 79: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
+	206, // 80: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
 	54,  // 81: pharos.v1.ListCertificatesResponse.certificates:type_name -> pharos.v1.CertificateStatus
 	60,  // 82: pharos.v1.SteeringStatus.nodes:type_name -> pharos.v1.SteeringNode
-	205, // 83: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
+	206, // 83: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
 	61,  // 84: pharos.v1.VIPStatus.reasons:type_name -> pharos.v1.Reason
-	205, // 85: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
+	206, // 85: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
 	63,  // 86: pharos.v1.VIPStatus.arp:type_name -> pharos.v1.ARPStatus
-	205, // 87: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
+	206, // 87: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
 	64,  // 88: pharos.v1.ARPStatus.addresses:type_name -> pharos.v1.ARPAddress
-	205, // 89: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
+	206, // 89: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
 	66,  // 90: pharos.v1.SessionStatus.bfd:type_name -> pharos.v1.BFDStatus
-	205, // 91: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
-	204, // 92: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
-	204, // 93: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
+	206, // 91: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
+	205, // 92: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
+	205, // 93: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
 	61,  // 94: pharos.v1.Announcement.reasons:type_name -> pharos.v1.Reason
 	70,  // 95: pharos.v1.RoutingResponse.nodes:type_name -> pharos.v1.NodeRoutingResponse
 	65,  // 96: pharos.v1.NodeRoutingResponse.sessions:type_name -> pharos.v1.SessionStatus
@@ -16219,284 +16232,285 @@ var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	73,  // 100: pharos.v1.BriefRouting.addresses:type_name -> pharos.v1.AddressRoutes
 	61,  // 101: pharos.v1.Reasons.reasons:type_name -> pharos.v1.Reason
 	76,  // 102: pharos.v1.PoolStatus.servers:type_name -> pharos.v1.ServerStatus
-	205, // 103: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
-	205, // 104: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
-	205, // 105: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
+	206, // 103: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
+	206, // 104: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
+	206, // 105: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
 	77,  // 106: pharos.v1.ServerStatus.addresses:type_name -> pharos.v1.ServerAddress
-	204, // 107: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
+	205, // 107: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
 	80,  // 108: pharos.v1.ExplainResponse.nodes:type_name -> pharos.v1.NodeExplanation
 	62,  // 109: pharos.v1.NodeExplanation.vip:type_name -> pharos.v1.VIPStatus
 	65,  // 110: pharos.v1.NodeExplanation.sessions:type_name -> pharos.v1.SessionStatus
 	59,  // 111: pharos.v1.NodeExplanation.steering:type_name -> pharos.v1.SteeringStatus
 	74,  // 112: pharos.v1.NodeExplanation.listeners:type_name -> pharos.v1.ListenerStatus
-	204, // 113: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
+	205, // 113: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
 	81,  // 114: pharos.v1.MembersResponse.members:type_name -> pharos.v1.Member
-	204, // 115: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	205, // 116: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
+	205, // 115: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	206, // 116: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
 	90,  // 117: pharos.v1.ListOperatorsResponse.certificates:type_name -> pharos.v1.OperatorCertificate
 	117, // 118: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
-	205, // 119: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
-	205, // 120: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
-	204, // 121: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
+	206, // 119: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
+	206, // 120: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
+	205, // 121: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
 	97,  // 122: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
-	205, // 123: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
-	204, // 124: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
+	206, // 123: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
+	205, // 124: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
 	102, // 125: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
 	102, // 126: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
-	205, // 127: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
-	205, // 128: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
-	205, // 129: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
-	205, // 130: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
-	204, // 131: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
-	204, // 132: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
-	204, // 133: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
-	204, // 134: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
-	204, // 135: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
+	206, // 127: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
+	206, // 128: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
+	206, // 129: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
+	206, // 130: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
+	205, // 131: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
+	205, // 132: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
+	205, // 133: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
+	205, // 134: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
+	205, // 135: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
 	4,   // 136: pharos.v1.ExplainRemovalResponse.outage:type_name -> pharos.v1.Outage
 	117, // 137: pharos.v1.ExplainRemovalResponse.unasked:type_name -> pharos.v1.Unasked
 	115, // 138: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
 	117, // 139: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
-	205, // 140: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
+	206, // 140: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
 	116, // 141: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
 	76,  // 142: pharos.v1.ServerOnNode.status:type_name -> pharos.v1.ServerStatus
-	204, // 143: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
+	205, // 143: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
 	115, // 144: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
 	23,  // 145: pharos.v1.OperateServersResponse.nodes:type_name -> pharos.v1.NodeApplied
 	117, // 146: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
 	120, // 147: pharos.v1.OperateServersResponse.unhealthy:type_name -> pharos.v1.UnhealthyServer
-	205, // 148: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
-	205, // 149: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
-	203, // 150: pharos.v1.KnownCertificates.nodes:type_name -> pharos.v1.KnownCertificates.NodesEntry
-	136, // 151: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
-	204, // 152: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
-	139, // 153: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
-	205, // 154: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	204, // 155: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
-	205, // 156: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	149, // 157: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
-	117, // 158: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
-	136, // 159: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
-	204, // 160: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
-	204, // 161: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
-	149, // 162: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
-	117, // 163: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
-	205, // 164: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
-	136, // 165: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
-	205, // 166: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
-	205, // 167: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
-	205, // 168: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
-	205, // 169: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
-	205, // 170: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
-	205, // 171: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
-	144, // 172: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
-	145, // 173: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
-	146, // 174: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
-	204, // 175: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
-	157, // 176: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
-	157, // 177: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
-	157, // 178: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
-	205, // 179: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
-	205, // 180: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
-	204, // 181: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
-	160, // 182: pharos.v1.ConnectionsResponse.connections:type_name -> pharos.v1.Connection
-	161, // 183: pharos.v1.ConnectionsResponse.unlisted:type_name -> pharos.v1.UnlistedConnections
-	117, // 184: pharos.v1.ConnectionsResponse.unasked:type_name -> pharos.v1.Unasked
-	204, // 185: pharos.v1.Connection.age:type_name -> google.protobuf.Duration
-	165, // 186: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	117, // 187: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
-	165, // 188: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	204, // 189: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
-	168, // 190: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
-	117, // 191: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
-	171, // 192: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
-	169, // 193: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
-	170, // 194: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
-	171, // 195: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
-	205, // 196: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
-	171, // 197: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
-	204, // 198: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
-	204, // 199: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
-	173, // 200: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
-	174, // 201: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
-	205, // 202: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
-	204, // 203: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
-	175, // 204: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
-	175, // 205: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
-	178, // 206: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
-	117, // 207: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
-	179, // 208: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
-	182, // 209: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
-	117, // 210: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
-	183, // 211: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
-	205, // 212: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
-	186, // 213: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
-	117, // 214: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
-	189, // 215: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
-	117, // 216: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
-	190, // 217: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
-	191, // 218: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
-	192, // 219: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
-	193, // 220: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
-	196, // 221: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	117, // 222: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
-	197, // 223: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
-	197, // 224: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
-	196, // 225: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	5,   // 226: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
-	24,  // 227: pharos.v1.Control.Set:input_type -> pharos.v1.SetRequest
-	25,  // 228: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
-	6,   // 229: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
-	8,   // 230: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
-	10,  // 231: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
-	28,  // 232: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
-	31,  // 233: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
-	36,  // 234: pharos.v1.Control.Logs:input_type -> pharos.v1.LogsRequest
-	26,  // 235: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
-	42,  // 236: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
-	50,  // 237: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
-	78,  // 238: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
-	187, // 239: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
-	194, // 240: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
-	68,  // 241: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
-	82,  // 242: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
-	84,  // 243: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
-	86,  // 244: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
-	88,  // 245: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
-	91,  // 246: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
-	95,  // 247: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
-	93,  // 248: pharos.v1.Control.Seal:input_type -> pharos.v1.SealRequest
-	98,  // 249: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
-	100, // 250: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
-	103, // 251: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
-	105, // 252: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
-	109, // 253: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
-	107, // 254: pharos.v1.Control.ExplainRemoval:input_type -> pharos.v1.ExplainRemovalRequest
-	113, // 255: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
-	118, // 256: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
-	162, // 257: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
-	158, // 258: pharos.v1.Control.Connections:input_type -> pharos.v1.ConnectionsRequest
-	166, // 259: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
-	151, // 260: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
-	153, // 261: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
-	155, // 262: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
-	176, // 263: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
-	184, // 264: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
-	55,  // 265: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
-	57,  // 266: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
-	180, // 267: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
-	44,  // 268: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
-	48,  // 269: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
-	137, // 270: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
-	140, // 271: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
-	142, // 272: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
-	144, // 273: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
-	145, // 274: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
-	146, // 275: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
-	147, // 276: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
-	111, // 277: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
-	121, // 278: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
-	123, // 279: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
-	134, // 280: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
-	52,  // 281: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
-	68,  // 282: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
-	150, // 283: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
-	15,  // 284: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
-	88,  // 285: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
-	162, // 286: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
-	158, // 287: pharos.v1.Peer.NodeConnections:input_type -> pharos.v1.ConnectionsRequest
-	166, // 288: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
-	187, // 289: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
-	198, // 290: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
-	176, // 291: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
-	184, // 292: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
-	180, // 293: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
-	34,  // 294: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
-	36,  // 295: pharos.v1.Peer.NodeLogs:input_type -> pharos.v1.LogsRequest
-	125, // 296: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
-	127, // 297: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
-	129, // 298: pharos.v1.Peer.ExchangeCertificates:input_type -> pharos.v1.KnownCertificates
-	130, // 299: pharos.v1.Peer.ShareCertificates:input_type -> pharos.v1.ShareCertificatesRequest
-	132, // 300: pharos.v1.Peer.Vouch:input_type -> pharos.v1.VouchRequest
-	22,  // 301: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
-	22,  // 302: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
-	41,  // 303: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
-	7,   // 304: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
-	9,   // 305: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
-	11,  // 306: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
-	29,  // 307: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
-	32,  // 308: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
-	37,  // 309: pharos.v1.Control.Logs:output_type -> pharos.v1.LogsResponse
-	27,  // 310: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
-	43,  // 311: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
-	51,  // 312: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
-	79,  // 313: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
-	188, // 314: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
-	195, // 315: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
-	69,  // 316: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
-	83,  // 317: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
-	85,  // 318: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
-	87,  // 319: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
-	89,  // 320: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
-	92,  // 321: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
-	96,  // 322: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
-	94,  // 323: pharos.v1.Control.Seal:output_type -> pharos.v1.SealResponse
-	99,  // 324: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
-	101, // 325: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
-	104, // 326: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
-	106, // 327: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
-	110, // 328: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
-	108, // 329: pharos.v1.Control.ExplainRemoval:output_type -> pharos.v1.ExplainRemovalResponse
-	114, // 330: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
-	119, // 331: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
-	163, // 332: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
-	159, // 333: pharos.v1.Control.Connections:output_type -> pharos.v1.ConnectionsResponse
-	167, // 334: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
-	152, // 335: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
-	154, // 336: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
-	156, // 337: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
-	177, // 338: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
-	185, // 339: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
-	56,  // 340: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
-	58,  // 341: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
-	181, // 342: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
-	45,  // 343: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
-	49,  // 344: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
-	138, // 345: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
-	141, // 346: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
-	143, // 347: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
-	149, // 348: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
-	149, // 349: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
-	149, // 350: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
-	148, // 351: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
-	112, // 352: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
-	122, // 353: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
-	124, // 354: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
-	135, // 355: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
-	53,  // 356: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
-	70,  // 357: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
-	149, // 358: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
-	16,  // 359: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
-	89,  // 360: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
-	164, // 361: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
-	159, // 362: pharos.v1.Peer.NodeConnections:output_type -> pharos.v1.ConnectionsResponse
-	172, // 363: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
-	189, // 364: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
-	199, // 365: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
-	178, // 366: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
-	186, // 367: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
-	182, // 368: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
-	35,  // 369: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
-	40,  // 370: pharos.v1.Peer.NodeLogs:output_type -> pharos.v1.NodeLogsResponse
-	126, // 371: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
-	128, // 372: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
-	129, // 373: pharos.v1.Peer.ExchangeCertificates:output_type -> pharos.v1.KnownCertificates
-	131, // 374: pharos.v1.Peer.ShareCertificates:output_type -> pharos.v1.ShareCertificatesResponse
-	133, // 375: pharos.v1.Peer.Vouch:output_type -> pharos.v1.VouchResponse
-	301, // [301:376] is the sub-list for method output_type
-	226, // [226:301] is the sub-list for method input_type
-	226, // [226:226] is the sub-list for extension type_name
-	226, // [226:226] is the sub-list for extension extendee
-	0,   // [0:226] is the sub-list for field type_name
+	203, // 148: pharos.v1.WaitAppliedResponse.owner_errors:type_name -> pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
+	206, // 149: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
+	206, // 150: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
+	204, // 151: pharos.v1.KnownCertificates.nodes:type_name -> pharos.v1.KnownCertificates.NodesEntry
+	136, // 152: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
+	205, // 153: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
+	139, // 154: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
+	206, // 155: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	205, // 156: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
+	206, // 157: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	149, // 158: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
+	117, // 159: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
+	136, // 160: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
+	205, // 161: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
+	205, // 162: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
+	149, // 163: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
+	117, // 164: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
+	206, // 165: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
+	136, // 166: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
+	206, // 167: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
+	206, // 168: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
+	206, // 169: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
+	206, // 170: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
+	206, // 171: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
+	206, // 172: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
+	144, // 173: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
+	145, // 174: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
+	146, // 175: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
+	205, // 176: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
+	157, // 177: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
+	157, // 178: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
+	157, // 179: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
+	206, // 180: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
+	206, // 181: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
+	205, // 182: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
+	160, // 183: pharos.v1.ConnectionsResponse.connections:type_name -> pharos.v1.Connection
+	161, // 184: pharos.v1.ConnectionsResponse.unlisted:type_name -> pharos.v1.UnlistedConnections
+	117, // 185: pharos.v1.ConnectionsResponse.unasked:type_name -> pharos.v1.Unasked
+	205, // 186: pharos.v1.Connection.age:type_name -> google.protobuf.Duration
+	165, // 187: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	117, // 188: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
+	165, // 189: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	205, // 190: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
+	168, // 191: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
+	117, // 192: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
+	171, // 193: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
+	169, // 194: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
+	170, // 195: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
+	171, // 196: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
+	206, // 197: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
+	171, // 198: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
+	205, // 199: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
+	205, // 200: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
+	173, // 201: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
+	174, // 202: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
+	206, // 203: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
+	205, // 204: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
+	175, // 205: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
+	175, // 206: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
+	178, // 207: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
+	117, // 208: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
+	179, // 209: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
+	182, // 210: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
+	117, // 211: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
+	183, // 212: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
+	206, // 213: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
+	186, // 214: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
+	117, // 215: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
+	189, // 216: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
+	117, // 217: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
+	190, // 218: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
+	191, // 219: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
+	192, // 220: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
+	193, // 221: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
+	196, // 222: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	117, // 223: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
+	197, // 224: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
+	197, // 225: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
+	196, // 226: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	5,   // 227: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
+	24,  // 228: pharos.v1.Control.Set:input_type -> pharos.v1.SetRequest
+	25,  // 229: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
+	6,   // 230: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
+	8,   // 231: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
+	10,  // 232: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
+	28,  // 233: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
+	31,  // 234: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
+	36,  // 235: pharos.v1.Control.Logs:input_type -> pharos.v1.LogsRequest
+	26,  // 236: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
+	42,  // 237: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
+	50,  // 238: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
+	78,  // 239: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
+	187, // 240: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
+	194, // 241: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
+	68,  // 242: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
+	82,  // 243: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
+	84,  // 244: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
+	86,  // 245: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
+	88,  // 246: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
+	91,  // 247: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
+	95,  // 248: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
+	93,  // 249: pharos.v1.Control.Seal:input_type -> pharos.v1.SealRequest
+	98,  // 250: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
+	100, // 251: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
+	103, // 252: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
+	105, // 253: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
+	109, // 254: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
+	107, // 255: pharos.v1.Control.ExplainRemoval:input_type -> pharos.v1.ExplainRemovalRequest
+	113, // 256: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
+	118, // 257: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
+	162, // 258: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
+	158, // 259: pharos.v1.Control.Connections:input_type -> pharos.v1.ConnectionsRequest
+	166, // 260: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
+	151, // 261: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
+	153, // 262: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
+	155, // 263: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
+	176, // 264: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
+	184, // 265: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
+	55,  // 266: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
+	57,  // 267: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
+	180, // 268: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
+	44,  // 269: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
+	48,  // 270: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
+	137, // 271: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
+	140, // 272: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
+	142, // 273: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
+	144, // 274: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
+	145, // 275: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
+	146, // 276: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
+	147, // 277: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
+	111, // 278: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
+	121, // 279: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
+	123, // 280: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
+	134, // 281: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
+	52,  // 282: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
+	68,  // 283: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
+	150, // 284: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
+	15,  // 285: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
+	88,  // 286: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
+	162, // 287: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
+	158, // 288: pharos.v1.Peer.NodeConnections:input_type -> pharos.v1.ConnectionsRequest
+	166, // 289: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
+	187, // 290: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
+	198, // 291: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
+	176, // 292: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
+	184, // 293: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
+	180, // 294: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
+	34,  // 295: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
+	36,  // 296: pharos.v1.Peer.NodeLogs:input_type -> pharos.v1.LogsRequest
+	125, // 297: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
+	127, // 298: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
+	129, // 299: pharos.v1.Peer.ExchangeCertificates:input_type -> pharos.v1.KnownCertificates
+	130, // 300: pharos.v1.Peer.ShareCertificates:input_type -> pharos.v1.ShareCertificatesRequest
+	132, // 301: pharos.v1.Peer.Vouch:input_type -> pharos.v1.VouchRequest
+	22,  // 302: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
+	22,  // 303: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
+	41,  // 304: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
+	7,   // 305: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
+	9,   // 306: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
+	11,  // 307: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
+	29,  // 308: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
+	32,  // 309: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
+	37,  // 310: pharos.v1.Control.Logs:output_type -> pharos.v1.LogsResponse
+	27,  // 311: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
+	43,  // 312: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
+	51,  // 313: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
+	79,  // 314: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
+	188, // 315: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
+	195, // 316: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
+	69,  // 317: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
+	83,  // 318: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
+	85,  // 319: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
+	87,  // 320: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
+	89,  // 321: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
+	92,  // 322: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
+	96,  // 323: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
+	94,  // 324: pharos.v1.Control.Seal:output_type -> pharos.v1.SealResponse
+	99,  // 325: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
+	101, // 326: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
+	104, // 327: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
+	106, // 328: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
+	110, // 329: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
+	108, // 330: pharos.v1.Control.ExplainRemoval:output_type -> pharos.v1.ExplainRemovalResponse
+	114, // 331: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
+	119, // 332: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
+	163, // 333: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
+	159, // 334: pharos.v1.Control.Connections:output_type -> pharos.v1.ConnectionsResponse
+	167, // 335: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
+	152, // 336: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
+	154, // 337: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
+	156, // 338: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
+	177, // 339: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
+	185, // 340: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
+	56,  // 341: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
+	58,  // 342: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
+	181, // 343: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
+	45,  // 344: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
+	49,  // 345: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
+	138, // 346: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
+	141, // 347: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
+	143, // 348: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
+	149, // 349: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
+	149, // 350: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
+	149, // 351: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
+	148, // 352: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
+	112, // 353: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
+	122, // 354: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
+	124, // 355: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
+	135, // 356: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
+	53,  // 357: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
+	70,  // 358: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
+	149, // 359: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
+	16,  // 360: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
+	89,  // 361: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
+	164, // 362: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
+	159, // 363: pharos.v1.Peer.NodeConnections:output_type -> pharos.v1.ConnectionsResponse
+	172, // 364: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
+	189, // 365: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
+	199, // 366: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
+	178, // 367: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
+	186, // 368: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
+	182, // 369: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
+	35,  // 370: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
+	40,  // 371: pharos.v1.Peer.NodeLogs:output_type -> pharos.v1.NodeLogsResponse
+	126, // 372: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
+	128, // 373: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
+	129, // 374: pharos.v1.Peer.ExchangeCertificates:output_type -> pharos.v1.KnownCertificates
+	131, // 375: pharos.v1.Peer.ShareCertificates:output_type -> pharos.v1.ShareCertificatesResponse
+	133, // 376: pharos.v1.Peer.Vouch:output_type -> pharos.v1.VouchResponse
+	302, // [302:377] is the sub-list for method output_type
+	227, // [227:302] is the sub-list for method input_type
+	227, // [227:227] is the sub-list for extension type_name
+	227, // [227:227] is the sub-list for extension extendee
+	0,   // [0:227] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_pharosv1_pharos_proto_init() }
@@ -16521,7 +16535,7 @@ func file_cluster_api_pharosv1_pharos_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_pharosv1_pharos_proto_rawDesc), len(file_cluster_api_pharosv1_pharos_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   204,
+			NumMessages:   205,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

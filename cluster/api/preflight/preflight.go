@@ -242,7 +242,12 @@ func (s Facts) keep(r *pharosv1.BeginDrillRequest) *pharosv1.Guard {
 	left, lost := s.Statuses.Announcers(gone), s.Statuses.Outage(gone, s.Used)
 	var short []string
 	least := -1
+	// If all nodes are ready, a VIP that none announces is one that its owner has closed. A drill cannot make that worse.
+	now, ready := s.Statuses.Announcers(outage.Removal{}), !slices.ContainsFunc(s.Members, func(m *pharosv1.Member) bool { return !m.GetReady() })
 	for vip, n := range left {
+		if ready && now[vip] == 0 {
+			continue
+		}
 		if n < int(r.GetKeep()) {
 			short = append(short, fmt.Sprintf("%d of %s", n, vip))
 		}

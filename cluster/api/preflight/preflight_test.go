@@ -78,6 +78,11 @@ func TestGuards(t *testing.T) {
 			},
 		},
 		{name: "drained nodes keep their votes", request: drillOf(injection.Drain, "n2", "n3")},
+		{name: "an owner has closed its VIP", request: drillOf(injection.Drain, "n1"), site: func(s *Facts) {
+			for _, status := range s.Statuses {
+				status.Vips = append(status.Vips, &pharosv1.VIPStatus{Name: "shop"})
+			}
+		}},
 		{name: "nobody is left to announce", request: drillOf(injection.Drain, "n1", "n2", "n3"), refuse: []string{Keep}, says: "0 of web"},
 		{
 			name: "fewer than were asked for", request: &pharosv1.BeginDrillRequest{Keep: 3, Faults: drillOf(injection.Hang, "n2").Faults},

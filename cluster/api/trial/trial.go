@@ -100,7 +100,7 @@ func (s *Service) BeginTrial(ctx context.Context, request *pharosv1.BeginTrialRe
 	}
 	response.Trial = view.Trial(s.Cluster.State(), owner)
 	release()
-	response.Nodes = s.Peers.AwaitRevision(ctx, result.Revision, timeout)
+	response.Nodes = s.Peers.AwaitOwner(ctx, request.GetOwner(), result.Revision, timeout)
 	if on != "" {
 		response.Nodes = slices.DeleteFunc(response.Nodes, func(n *pharosv1.NodeApplied) bool { return n.GetNode() != on })
 	}
