@@ -66,7 +66,7 @@ func (r *reader) observes() {
 	r.sees("n1", `cat "$PHAROS_DIR"/../n?/access.log`, `"referer":"https://shop.example/"`)
 	r.does("n1", r.manual.command(r.t, "logs", "pharos logs --client"), "no entry matches")
 	r.does("n1", r.manual.command(r.t, "logs", "pharos logs --route"), `"target":"/v1/users/7"`)
-	r.does("n1", "pharos logs", "api.example.com/v1/users/7")
+	r.does("n1", r.manual.command(r.t, "logs", "pharos logs"), "api.example.com/v1/users/7")
 	follower := r.leave("n2", r.manual.command(r.t, "logs", "pharos logs --status error"))
 	r.await("the first answer", func() error { return follower.printed("since it was started") })
 	follower.interrupt("")
