@@ -82,8 +82,11 @@ func TestListingConnections(t *testing.T) {
 	s.upgradeTo(s.binary, "n1", "n2", "n3")
 	s.echoDatagrams("b1", "10.0.21.2:8081")
 	s.apply(s.write("more.yaml", strings.TrimSpace(s.must("n1", "cat", s.clusterYAML("protocol: tcp, pool: echo}", `protocol: tcp, pool: echo}
-  - {name: fast, vip: web, port: 82, protocol: tcp, pool: one, dataplane: kernel}
-  - {name: datagrams, vip: web, port: 83, protocol: udp, pool: one, dataplane: user}`)))+"\n  - {name: one, servers: [{name: b1, address: \"10.0.21.2:8081\"}]}\n"))
+  - {name: fast, vip: web, port: 82, protocol: tcp, pool: both, dataplane: kernel}
+  - {name: datagrams, vip: web, port: 83, protocol: udp, pool: one, dataplane: user}`)))+`
+  - {name: one, servers: [{name: b1, address: "10.0.21.2:8081"}]}
+  - {name: both, servers: [{name: b1, address: "10.0.21.2:8081"}, {name: b1-6, address: "[2001:db8:21::2]:8081"}]}
+`))
 	for node := range s.runs {
 		s.awaitDataplane(node, "fast", "kernel (nat)")
 	}
@@ -93,7 +96,7 @@ func TestListingConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer slow.Body.Close()
-	const want = "datagrams udp open one/b kernel=false old=false; echo tcp open echo/b kernel=false old=true; fast tcp open one/b kernel=true old=false"
+	const want = "datagrams udp open one/b kernel=false old=false; echo tcp open echo/b kernel=false old=true; fast tcp open both/b kernel=true old=false"
 	if l := s.connections("--client", "10.0.31.0/24"); l.Total != 15 || l.kinds(t, append(held, fast, datagrams)...) != want {
 		t.Errorf("want 15 connections, with %s: %+v", want, l)
 	}
