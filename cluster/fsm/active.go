@@ -45,12 +45,12 @@ func (s State) activate(c Activate) (State, error) {
 
 // activeIn returns the active servers of those pools that still need one in the next configuration, or in a trial.
 // Without any, snapshots can have an older format again.
-func (s State) activeIn(c config.Config) map[string]string {
-	if len(s.Active) == 0 {
+func (d Desired) activeIn(c config.Config) map[string]string {
+	if len(d.Active) == 0 {
 		return nil
 	}
-	active, pools, tried := maps.Clone(s.Active), c.ActivePassive(), map[string]bool{}
-	s.triedPools(func(p *config.Pool) { tried[p.Name] = p.Balance == config.BalanceActivePassive })
+	active, pools, tried := maps.Clone(d.Active), c.ActivePassive(), map[string]bool{}
+	d.triedPools(func(p *config.Pool) { tried[p.Name] = p.Balance == config.BalanceActivePassive })
 	maps.DeleteFunc(active, func(pool, _ string) bool { return !pools[pool] && !tried[pool] })
 	if len(active) == 0 {
 		return nil

@@ -175,16 +175,16 @@ func (s State) acceptRows(c AcceptRows, at time.Time) (State, error) {
 
 // Sources returns the sources of all pools that nodes run: those of the configuration, and of the
 // trials.
-func (s State) Sources() map[string]bool {
+func (d Desired) Sources() map[string]bool {
 	all := map[string]bool{}
 	note := func(p *config.Pool) {
 		if source := p.Source(); source != "" {
 			all[source] = true
 		}
 	}
-	for i := range s.Snapshot.Config.Pools {
-		note(&s.Snapshot.Config.Pools[i])
+	for i := range d.Snapshot.Config.Pools {
+		note(&d.Snapshot.Config.Pools[i])
 	}
-	s.triedPools(note)
+	d.triedPools(note)
 	return all
 }

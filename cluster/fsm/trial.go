@@ -250,11 +250,11 @@ func (c Command) configures() bool {
 }
 
 // UncheckedTrial returns a trial of another owner against which the leader has not checked a change or a new trial, or nil.
-func (s State) UncheckedTrial(c Command) *Trial {
+func (d Desired) UncheckedTrial(c Command) *Trial {
 	if !c.configures() {
 		return nil
 	}
-	for _, t := range s.Trials() {
+	for _, t := range d.Trials() {
 		if t.Owner != c.Owner() && !slices.Contains(c.CheckedTrials, t.ID) {
 			return t
 		}
@@ -263,22 +263,22 @@ func (s State) UncheckedTrial(c Command) *Trial {
 }
 
 // admit refuses a change or a new trial while its owner has a trial, or if it may conflict with that of another one.
-func (s State) admit(c Command) error {
-	switch own := s.TrialOf(c.Owner()); {
+func (d Desired) admit(c Command) error {
+	switch own := d.TrialOf(c.Owner()); {
 	case !c.configures():
 	case own != nil && c.BeginTrial != nil && c.BeginTrial.ID == own.ID:
 	case own != nil:
 		return fmt.Errorf("%w: %s", ErrTrialRuns, own.Waits())
-	case s.UncheckedTrial(c) != nil:
-		return fmt.Errorf("%w: a trial of %s has just begun", ErrConflict, config.OwnerName(s.UncheckedTrial(c).Owner))
+	case d.UncheckedTrial(c) != nil:
+		return fmt.Errorf("%w: a trial of %s has just begun", ErrConflict, config.OwnerName(d.UncheckedTrial(c).Owner))
 	}
 	return nil
 }
 
 // keepsTrials refuses a configuration to which the trial of an owner would not apply any more. by is whose change it is.
-func (s State) keepsTrials(next config.Config, by string) error {
-	for _, t := range s.Trials() {
-		if t.Owner != config.Platform && (next.Grant(t.Owner) == nil || !diff.Equal(patchedPart(s.Snapshot.Config, t.Owner), patchedPart(next, t.Owner))) {
+func (d Desired) keepsTrials(next config.Config, by string) error {
+	for _, t := range d.Trials() {
+		if t.Owner != config.Platform && (next.Grant(t.Owner) == nil || !diff.Equal(patchedPart(d.Snapshot.Config, t.Owner), patchedPart(next, t.Owner))) {
 			return fmt.Errorf("%w: this change by %s concerns the trial of %s: %s", ErrTrialRuns, config.OwnerName(by), config.OwnerName(t.Owner), t.Waits())
 		}
 	}
@@ -383,8 +383,8 @@ func (s State) withoutTrial(t *Trial, end TrialEnd, at time.Time) State {
 
 // credited returns the command that keeps a trial with the name, the address and the comment of the one
 // who has begun it, since the history is about the change.
-func (s State) credited(c Command) Command {
-	t := s.TrialOf(c.Owner())
+func (d Desired) credited(c Command) Command {
+	t := d.TrialOf(c.Owner())
 	if c.EndTrial == nil || t == nil {
 		return c
 	}
@@ -398,11 +398,11 @@ func (s State) credited(c Command) Command {
 }
 
 // Kept returns the configuration that a command makes by keeping a trial. It returns false for any other command.
-func (s State) Kept(c Command) (config.Config, bool) {
-	t := s.TrialOf(c.Owner())
+func (d Desired) Kept(c Command) (config.Config, bool) {
+	t := d.TrialOf(c.Owner())
 	if c.EndTrial == nil || !c.EndTrial.Keep || t == nil {
 		return config.Config{}, false
 	}
-	cfg, err := t.On(s.Snapshot.Config)
+	cfg, err := t.On(d.Snapshot.Config)
 	return cfg, err == nil
 }
