@@ -380,10 +380,6 @@ func (n *fakeNode) CompareRequests(c config.Config, _ string) (moves []*pharosv1
 	return moves, 7, nil
 }
 
-func (n *fakeNode) WAFReport(*pharosv1.WAFReportRequest) []*pharosv1.WAFFinding {
-	return []*pharosv1.WAFFinding{{Listener: "web", Rule: 942100, Requests: 2, Value: "1 or 1=1"}}
-}
-
 func (n *fakeNode) Caches() []*pharosv1.CacheStatus {
 	return []*pharosv1.CacheStatus{{Listener: "web", Route: "shop", Entries: 2}}
 }

@@ -6,6 +6,10 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 )
 
+func (n *fakeNode) WAFReport(*pharosv1.WAFReportRequest) []*pharosv1.WAFFinding {
+	return []*pharosv1.WAFFinding{{Listener: "web", Rule: 942100, Requests: 2, Value: "1 or 1=1"}}
+}
+
 func TestTheFirewallsOfAllNodesAreInOneReport(t *testing.T) {
 	h := newTestCluster(t, "n2", "n3")
 	h.members["n3"].stop()
