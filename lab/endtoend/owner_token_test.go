@@ -36,7 +36,7 @@ func TestATeamWorksWithItsToken(t *testing.T) {
 	}
 	foreign := []string{"echo", "web/b1", "tor1"}
 	for command, want := range map[string]string{
-		"status": "cart", "server list": "cart/a", "server drain 10.0.21.2 --idle": "cart/a", "top pools": "cart", "audit": "owner shop",
+		"status": "cart", "server list": "cart/a", "server drain 10.0.21.2 --idle": "cart/a", "top --view pools": "cart", "audit": "owner shop",
 		"explain request http://shop.example.com/": "cart", "explain request http://www.example.com/": "no route of owner shop",
 	} {
 		out := s.must("client", team(command)...)
@@ -62,7 +62,7 @@ func TestATeamWorksWithItsToken(t *testing.T) {
 	v.sees(navigation, "deploy (operate for shop)")
 	v.lacks(navigation, "Drills")
 	for _, view := range [][2]string{
-		{"Overview", "1 of 2 healthy"}, {"Traffic", "Requests/s"}, {"Logs", "Data from"}, {"Connections", "Data from"}, {"History", "Version"}, {"Servers", "10.0.22.2"},
+		{"Overview", "1 of 2 healthy"}, {"Traffic", "Requests/s"}, {"Log", "Data from"}, {"Connections", "Data from"}, {"History", "Version"}, {"Servers", "10.0.22.2"},
 	} {
 		v.click(navigation, view[0])
 		v.sees("self::h1", view[0])
