@@ -21,6 +21,8 @@ func TestTheManualsOwners(t *testing.T) {
 	r.does("n3", r.command("pharos get -o yaml --owner shop")+" >copy.yaml && pharos diff --exit-code --owner shop -f copy.yaml")
 	r.does("n1", inLab(r.command("pharos set listeners")), "weight: 10")
 	r.does("n1", r.command("pharos history --owner"), "for shop")
+	r.does("n1", r.command("pharos token create"))
+	r.does("n1", r.command("pharos server list"), "shop-green/a")
 	r.does("n1", "pharos get pools", "OWNER", "shop-green")
 	r.does("n1", r.command("pharos apply -f /dev/null"), "shop-cache")
 	r.does("n1", "pharos rollback 2 --owner shop", "No changes")

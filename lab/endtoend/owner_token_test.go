@@ -34,6 +34,8 @@ func TestATeamWorksWithItsToken(t *testing.T) {
 	team := func(command string) []string {
 		return append(strings.Fields("pharos "+command), "--address", controlAddress("n3"), "--token-file", file)
 	}
+	s.awaitNextHops(hop1, hop2, hop3)
+	s.must("client", "curl", "--silent", "--fail", "-H", "Host: shop.example.com", vip4)
 	foreign := []string{"echo", "web/b1", "tor1"}
 	for command, want := range map[string]string{
 		"status": "cart", "server list": "cart/a", "server drain 10.0.21.2 --idle": "cart/a", "top --view pools": "cart", "audit": "owner shop",
@@ -62,7 +64,7 @@ func TestATeamWorksWithItsToken(t *testing.T) {
 	v.sees(navigation, "deploy (operate for shop)")
 	v.lacks(navigation, "Drills")
 	for _, view := range [][2]string{
-		{"Overview", "1 of 2 healthy"}, {"Traffic", "Requests/s"}, {"Log", "Data from"}, {"Connections", "Data from"}, {"History", "Version"}, {"Servers", "10.0.22.2"},
+		{"Overview", "1 of 2 healthy"}, {"Traffic", "Requests/s"}, {"Log", "cart"}, {"Connections", "Data from"}, {"History", "Version"}, {"Servers", "10.0.22.2"},
 	} {
 		v.click(navigation, view[0])
 		v.sees("self::h1", view[0])
