@@ -38,7 +38,8 @@ export const logs = {
       h("div", { key: "filters", class: "bar" }, fields(app, ofLog), choice(app, "Time", "last", periods),
         h("button", { onclick: () => set("until", settings.until ? "" : new Date(now()).toISOString()) }, settings.until ? "Resume" : "Pause")),
       settings.until && h("p", { key: "paused" }, mark("away", `Paused: entries after ${clock(settings.until)} are not shown.`)),
-      missing(app, answer, answer?.gaps),
+      // A gap's message has its time in UTC, and the entries are in the user's zone.
+      missing(app, answer, answer?.gaps.map((g) => g.message.replace(/\d{4}-\S+Z/, () => clock(g.until)))),
       answer && (answer.entries.length === 0 ? h("p", null, "No entry matches.") : [
         table(["Time", "Status", "Client", "Request", "Listener/route", "Pool/server", "Duration", "Sent"], answer.entries.toReversed().map(entry)),
         answer.more && h("p", { class: "dim" }, `The latest ${many(answer.entries.length, "entry is", "entries are")} shown, and earlier ones match too. `, more(app)),
@@ -76,7 +77,7 @@ export const connections = {
     const answer = app.data.connections, total = Number(answer?.total), shown = answer?.connections.length;
     return [
       h("div", { key: "filters", class: "bar" }, fields(app, common)),
-      missing(app, answer, answer?.unlisted),
+      missing(app, answer, answer?.unlisted.map((u) => `${u.node}: ${u.message}`)),
       answer && (total === 0 ? h("p", null, "No connection matches.") : [
         h("p", { class: "dim caption" }, `${many(total, "connection")}, the oldest first.`),
         table(["Client", "Node", "Protocol", "State", "Age", "Listener/route", "Pool/server", "Received", "Sent"], answer.connections.map(connection)),
@@ -95,9 +96,9 @@ const connection = (c) => [
 
 const more = ({ settings, set }) => (rowsOf(settings) < most ? h("button", { onclick: () => set("rows", String(rowsOf(settings) + page)) }, "Show more") : "Add a filter to see them.");
 
-// missing says what a list lacks. Each remark has a node and a message.
+// missing says what a list lacks. remarks are sentences.
 function missing({ fresh }, answer, remarks = []) {
-  const lines = [...(answer?.unasked ?? []).map((u) => `${u.node} is not included: ${u.reason}`), ...remarks.map((r) => (r.message.startsWith(`${r.node} `) ? r.message : `${r.node}: ${r.message}`))];
+  const lines = [...(answer?.unasked ?? []).map((u) => `${u.node} is not included: ${u.reason}`), ...remarks];
   return [
     fresh.notFound && h("p", { key: "unknown", class: "trouble", role: "alert" }, fresh.notFound.message),
     lines.length > 0 && h("section", { key: "missing", class: "news", "aria-label": "What is missing" }, h("ul", null, lines.map((text) => h("li", { class: "mark part" }, text)))),

@@ -25,7 +25,7 @@ func logAnswer() object {
 	}
 	return object{
 		"entries": list{entry("2026-12-22T12:00:00Z", "[2001:db8::7]:4711", 502, hostile), entry("2026-12-22T12:00:01Z", "192.0.2.7:4711", 0, "")}, "more": true,
-		"gaps":    list{object{"node": "n2", "message": "n2 no longer has entries from before 11:58"}},
+		"gaps":    list{object{"node": "n2", "until": "2026-12-22T11:58:00Z", "message": "n2 lacks entries from before 2026-12-22T11:58:00.000Z, since it was started"}},
 		"unasked": list{object{"node": "n3", "reason": "the node is down"}},
 	}
 }
@@ -84,7 +84,7 @@ func TestTheLogSaysWhatItLacks(t *testing.T) {
 	answers["/v1/logs"] = http.HandlerFunc(echoing)
 	ctx, address, node := open(t, answers)
 	do(t, ctx, "open the log", chromedp.Navigate(address+"#/logs"))
-	for _, text := range []string{"<limit=100>", "n2 no longer has entries from before 11:58", "n3 is not included: the node is down", "earlier ones match too", hostile, "250 ms", "2 tries"} {
+	for _, text := range []string{"<limit=100>", "n2 lacks entries from before 2", ":00, since it was started", "n3 is not included: the node is down", "earlier ones match too", hostile, "250 ms", "2 tries"} {
 		sees(t, ctx, "main", text)
 	}
 	if first := value[string](t, ctx, `document.querySelector("tbody a").textContent`); first != "192.0.2.7:4711" {
