@@ -14,7 +14,7 @@ func commandGroups() []struct{ title, commands string } {
 		{"Basic", "init apply status"},
 		{"Configuration", "get edit set unset check diff history rollback trial confirm import"},
 		{"Server and Traffic", "server deny allow cache waf registry export decap"},
-		{"Monitoring", "top logs watch explain audit"},
+		{"Monitoring", "top logs connections watch explain audit"},
 		{"Cluster", "context serve join member drain undrain upgrade backup restore recover"},
 		{"Security", "certificate token operator ca secrets gossip-key"},
 		{"Testing", "lab drill"},
