@@ -218,3 +218,12 @@ func combinations(values [facetCount][]string) func(func([facetCount]string) boo
 		}
 	}
 }
+
+// Some servers take a backslash for a slash, but keep what follows a semicolon.
+func TestABackslashAndASemicolonAreReadIndependently(t *testing.T) {
+	g := newGuardRig(t)
+	g.listen(t, "pool: app,", "respond: {status: 403}, path_regex: '/staff/.*'")
+	if got := g.ask(t, "GET c.com/..%5Cstaff/..;?v="); strings.Contains(got, "staff") {
+		t.Errorf("the server got %s", got)
+	}
+}

@@ -144,12 +144,9 @@ func (i *inquiry) misread(sent, own []byte, has manner, buffer []byte) bool {
 		return !(ok && bytes.Equal(reading, own)) && i.bypassedBy(reading, ok)
 	}
 	has &^= literal
-	for m := has; has != 0; m = (m - 1) & has { // each subset
-		if differs(normalise(buffer, sent, m|always)) {
+	for m := range has.subsets {
+		if has != 0 && differs(normalise(buffer, sent, m|always)) {
 			return true
-		}
-		if m == 0 {
-			break
 		}
 	}
 	return has != 0 && differs(normalise(buffer, own, lax)) || // a rewritten path is made of own

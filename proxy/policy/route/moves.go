@@ -57,7 +57,7 @@ func (t *Table) Move(r Request, d Decision, path []byte) Decision {
 	}
 	s := scratches.Get().(*scratch)
 	defer scratches.Put(s)
-	for _, m := range [...]manner{strict, lax} {
+	for m := range (traitsOf(path) & lax).subsets {
 		reading, ok := normalise(s.a[:0], path, m)
 		if i.unclear = i.unclear || !ok; ok {
 			i.resource(reading, t.find(i.host, reading, r))

@@ -57,16 +57,24 @@ func dotted(rest []byte) bool {
 type manner uint8
 
 const (
-	decoding   manner = 1 << iota // %2F is a slash
-	merging                       // several slashes are one
-	cutting                       // a backslash is a slash, and what follows a semicolon is no part of its segment
-	rooted                        // a path that leads above the root has no reading
-	unresolved                    // dot segments stay
-	literal                       // letters, digits and "-._~" stay percent-encoded
+	decoding    manner = 1 << iota // %2F is a slash
+	merging                        // several slashes are one
+	cutting                        // what follows a semicolon is no part of its segment
+	backslashes                    // a backslash is a slash
+	rooted                         // a path that leads above the root has no reading
+	unresolved                     // dot segments stay
+	literal                        // letters, digits and "-._~" stay percent-encoded
 
 	strict manner = 0
-	lax           = decoding | merging | cutting
+	lax           = decoding | merging | cutting | backslashes
 )
+
+// subsets yields each combination of the steps of a manner, down to strict.
+func (all manner) subsets(yield func(manner) bool) {
+	for m := all; yield(m) && m != strict; {
+		m = (m - 1) & all
+	}
+}
 
 // normalise appends a reading of the path to dst, which
 // must be empty; see the package's comment. The reading is never longer than
@@ -89,7 +97,7 @@ func normalise(dst, path []byte, m manner) (reading []byte, ok bool) {
 		if c == 0 {
 			return dst, false
 		}
-		if separator := c == '/' && !encoded; separator || c == '/' && m&decoding != 0 || c == '\\' && m&cutting != 0 {
+		if separator := c == '/' && !encoded; separator || c == '/' && m&decoding != 0 || c == '\\' && m&backslashes != 0 {
 			if parameter && !separator {
 				// Some servers treat it as a part of the parameter, others as
 				// its end.
@@ -146,8 +154,10 @@ func traitsOf(path []byte) (has manner) {
 			c = path[i]
 		}
 		switch {
-		case c == ';' || c == '\\':
+		case c == ';':
 			has |= cutting | merging // A segment can become empty.
+		case c == '\\':
+			has |= backslashes | merging
 		case c == '/' && afterSlash:
 			has |= merging
 		case c == '.' && afterSlash:
