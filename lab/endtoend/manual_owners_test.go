@@ -17,14 +17,14 @@ func TestTheManualsOwners(t *testing.T) {
 	r.does("n2", r.command("pharos apply -f shop.yaml"), "shop-blue")
 	r.does("client", "curl --silent --fail "+strings.TrimSuffix(vip4, "/")+":6379")
 
-	r.does("n3", "pharos apply -f "+platform, "No changes")
+	r.does("n3", "pharos apply -f "+platform, "no changes")
 	r.does("n3", r.command("pharos get -o yaml --owner shop")+" >copy.yaml && pharos diff --exit-code --owner shop -f copy.yaml")
 	r.does("n1", inLab(r.command("pharos set listeners")), "weight: 10")
 	r.does("n1", r.command("pharos history --owner"), "for shop")
 	r.does("n1", r.command("pharos token create"))
-	r.does("n1", r.command("pharos server list"), "shop-green/a")
+	r.does("n1", r.command("pharos server list --token-file"), "shop-green/a")
 	r.does("n1", "pharos get pools", "OWNER", "shop-green")
 	r.does("n1", r.command("pharos apply -f /dev/null"), "shop-cache")
-	r.does("n1", "pharos rollback 2 --owner shop", "No changes")
+	r.does("n1", "pharos rollback 2 --owner shop", "no changes")
 	r.does("n1", "pharos rollback 3 --owner shop --wait", "shop-cache")
 }

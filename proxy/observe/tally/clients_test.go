@@ -52,7 +52,7 @@ func TestAPrefixIsOneClient(t *testing.T) {
 		t.Errorf("%v, want %v", top[0], want)
 	}
 	var none *Clients
-	none.Note(0, netip.MustParseAddr("192.0.2.1"), 0, Load{Requests: 1}) // a listener of probes has none
+	none.Note(0, "", netip.MustParseAddr("192.0.2.1"), 0, Load{Requests: 1}) // a listener of probes has none
 }
 
 // Who asks has a newer time than a loop that is in the middle of its round.
