@@ -374,6 +374,8 @@ func (l Listener) check(c *Checker, path string) {
 		return
 	}
 	switch {
+	case l.Extends() && len(l.Routes) > 0:
+		c.Add(path+".name", "has routes, but no vip, port and protocol: if this is an owner's document, add --owner")
 	case c.Has(path, "redirect_https", l) && l.Protocol == ProtocolHTTP:
 		if c.Has(path, "pool", l) {
 			c.Add(path+".pool", "cannot be used with redirect_https, which handles all requests that match no route")

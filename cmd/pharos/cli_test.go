@@ -409,6 +409,9 @@ func TestDefaultViewsFitInAHundredColumns(t *testing.T) {
 		}
 		for line := range strings.Lines(string(text)) {
 			line = strings.TrimSuffix(line, "\n")
+			if strings.HasPrefix(line, "$ pharos logs") {
+				break // An entry stays on one line, for grep.
+			}
 			if strings.HasPrefix(line, "$ ") && strings.Contains(line, " -o ") {
 				break // everything, or for programs
 			}

@@ -39,7 +39,13 @@ func TestTheManualsConfigurationsAreValid(t *testing.T) {
 				pem := map[string]string{"CERTIFICATE": certificate, "PRIVATE KEY": key}[part[2]]
 				return part[1] + strings.ReplaceAll(strings.TrimSpace(pem), "\n", "\n"+part[1]) + "\n"
 			})
-			if _, stderr, code := pharos(t, snippet.Merge(t, document), "check", "-f", "-"); code != 0 {
+			args := []string{"check", "-f", "-"}
+			if topic == "owners" && !strings.Contains(document, "owners:") {
+				args = append(args, "--owner", "shop")
+			} else {
+				document = snippet.Merge(t, document)
+			}
+			if _, stderr, code := pharos(t, document, args...); code != 0 {
 				t.Errorf("%s: exit code %d: %s\n%s", topic, code, stderr, document)
 			}
 			checked++

@@ -71,7 +71,7 @@ func TestGuessedCommandsGetAHint(t *testing.T) {
 		"stop":                     "systemctl stop pharos",
 		"validate -f cluster.yaml": "pharos check -f FILE",
 		"test":                     "pharos check -f FILE",
-		"logs -f":                  "journalctl -u pharos",
+		"tail -f":                  "journalctl -u pharos",
 		"stats":                    "pharos top",
 		"config show":              "pharos get -o yaml",
 		"nodes":                    "pharos member list",

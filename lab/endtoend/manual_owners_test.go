@@ -11,7 +11,8 @@ func TestTheManualsOwners(t *testing.T) {
 	r := newReader(s, openManual(t))
 	r.page = "owners"
 	inLab := strings.NewReplacer("[http]", "[web]", "name: http", "name: web", "listeners.http.", "listeners.web.").Replace
-	platform := s.clusterYAML("listeners:\n", inLab(r.manual.document(t, "owners", "owners:"))+"\nlisteners:\n")
+	_, grants, _ := strings.Cut(r.manual.document(t, "owners", "owners:"), "\nowners:")
+	platform := s.clusterYAML("listeners:\n", "owners:"+inLab(grants)+"\nlisteners:\n")
 	s.must("n1", "pharos", "apply", "--wait", "-f", platform)
 	r.put("shop.yaml", inLab(r.manual.document(t, "owners", "shop-cache")))
 	r.does("n2", r.command("pharos apply -f shop.yaml"), "shop-blue")

@@ -43,7 +43,6 @@ var duties = []duty{
 	{"TestTheManualsPipeline", "security", "pharos context "},
 	{"TestTheManualsPipeline", "security", "pharos get pools --context"},
 	{"TestTheManualsOwners", "owners", ""},
-	{"TestTheManualsOwners", "owners", "owners:"},
 	{"TestTheManualsOwners", "owners", "listeners:"},
 	{"TestCampaign", "campaign", ""},
 	{"TestTheManualsMove", "migration", ""},

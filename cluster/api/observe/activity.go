@@ -29,6 +29,9 @@ func (s *Service) Activity(ctx context.Context, request *pharosv1.ActivityReques
 	}
 	// A whole step is always included: the one that is open may have only just started.
 	last := durationpb.New(cmp.Or(request.GetLast().AsDuration(), activity.Step))
+	if granted := s.Cluster.State().Granted[request.GetOwner()]; !granted.IsZero() {
+		last = durationpb.New(min(last.AsDuration(), max(time.Since(granted), activity.Step)))
+	}
 	ask := func(names []string, history bool) (*pharosv1.ActivityResponse, error) {
 		narrow := &pharosv1.ActivityRequest{Node: request.GetNode(), Kind: request.GetKind(), Names: names, Last: last, History: history, Owner: request.GetOwner()}
 		sums := activity.NewSums(narrow)

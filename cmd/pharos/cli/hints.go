@@ -32,8 +32,8 @@ Create the node first, with "pharos init" or "pharos join MEMBER".`},
 		{"apply -c, apply --config, check -c, check --config, diff -c, diff --config", `Name the configuration with -f FILE.`},
 		{"config, configure, configuration, conf, show, dump, describe, -T", `"pharos get -o yaml" prints the configuration, "pharos edit" changes it in an editor,
 and "pharos apply -f FILE" replaces it.`},
-		{"logs, log, tail", `"journalctl -u pharos" shows the node's log, and "pharos watch" shows changes as they happen.
-For the access log, see "pharos docs logs".`},
+		{"log, tail", `"pharos logs" shows the requests of all nodes, "journalctl -u pharos" the node's own log,
+and "pharos watch" changes as they happen.`},
 		{"stats, stat, statistics, metrics, monitor, dashboard, ui", `"pharos top" shows live traffic, and "pharos status" shows the state of the node.
 For Prometheus, see "pharos docs monitoring". For the web page, see "pharos docs dashboard".`},
 		{"health, info, ps", `"pharos status" shows the state of the node, and "pharos server list" that of the servers.`},

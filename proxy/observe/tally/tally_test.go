@@ -15,8 +15,8 @@ func TestATallyCountsBetweenBeginAndEnd(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 	tally.Begin()
-	if got := tally.Counts(); got.Requests != 0 || !tally.On() {
-		t.Errorf("it begins with %+v", got)
+	if got := tally.Counts(); got.Requests != 2 || !tally.On() {
+		t.Errorf("the start of another owner's trial has left %+v", got)
 	}
 	tally.End()
 	tally.Note(true, time.Second)

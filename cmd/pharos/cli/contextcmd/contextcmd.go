@@ -22,6 +22,7 @@ func Commands(o *cli.Options) []*cobra.Command {
 		Short: "Name the clusters that you manage from this machine",
 		Long: `A context has the addresses of a cluster's nodes, your credentials, and optionally a default
 for --owner. Choose one with --context, with PHAROS_CONTEXT, or with "pharos context use".
+"add", "list" and "remove" manage them.
 They are stored in ~/.config/pharos/contexts.yaml, which only you can read.`,
 	}, newAddCommand(o), newListCommand(o), newUseCommand(o), newRemoveCommand(o))}
 }
