@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/pharos-lb/pharos/cluster/api/apierr"
 	"github.com/pharos-lb/pharos/cluster/api/calls"
@@ -41,6 +42,12 @@ func (s *Server) answer(ctx context.Context, call *calls.Call, request any, hand
 		}
 	}
 	response, err := handle(ctx, request)
+	// A call that waits for news must not return what has happened after its caller was revoked.
+	if poll, ok := request.(interface{ GetWait() *durationpb.Duration }); ok && poll.GetWait().AsDuration() > 0 && !call.IsPeer() {
+		if err := s.CheckStillAuthorized(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if waited, ok := response.(interface {
 		GetNodes() []*pharosv1.NodeApplied
 	}); ok {

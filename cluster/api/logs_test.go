@@ -1,19 +1,24 @@
 package api
 
 import (
+	"context"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/pharos-lb/pharos/cluster/api/listing"
 	"github.com/pharos-lb/pharos/cluster/api/logs/filter"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/transport"
 )
 
 func logTime(second int) *timestamppb.Timestamp {
@@ -101,5 +106,23 @@ func TestLogsContinueOnAnyNode(t *testing.T) {
 	}
 	if slices.Sort(got); !slices.Equal(got, []string{"n1/3?***", "n2/2?***", "n2/4?***"}) {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestATokenThatIsRevokedWhileItWaitsGetsNoAnswer(t *testing.T) {
+	h := newTestCluster(t)
+	wait := durationpb.New(time.Minute)
+	for method, request := range map[string]any{
+		pharosv1.Control_Logs_FullMethodName:     &pharosv1.LogsRequest{Wait: wait},
+		pharosv1.Control_AuditLog_FullMethodName: &pharosv1.AuditLogRequest{Wait: wait},
+	} {
+		ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs(transport.AuthorizationHeader, "Bearer "+h.issue(t, "ci", "view")))
+		answer, err := h.members["n1"].server.admit(ctx, request, &grpc.UnaryServerInfo{FullMethod: method}, func(context.Context, any) (any, error) {
+			_, err := h.client(t, "n1", "n1").RevokeAPIToken(t.Context(), &pharosv1.RevokeAPITokenRequest{Name: "ci"})
+			return "news", err
+		})
+		if answer != nil || status.Code(err) != codes.Unauthenticated || !strings.Contains(err.Error(), "no longer authorized") {
+			t.Errorf("%s: got %v, %v", method, answer, err)
+		}
 	}
 }
