@@ -177,7 +177,7 @@ func (l livenessAPI) Members() []peers.Member {
 		out = append(out, peers.Member{
 			Name: m.Name, Control: m.Control, Addresses: m.Addresses, Alive: m.Alive,
 			Ready: m.Ready, Draining: m.Draining, AppliedVersion: m.AppliedVersion,
-			Load: m.Load, ClockOffset: m.ClockOffset, Build: m.Build, Outdated: m.Outdated, LogFailed: m.LogFailed, Memory: m.Memory,
+			Load: m.Load, ClockOffset: m.ClockOffset, Build: m.Build, Outdated: m.Outdated, LogFailed: m.LogFailed, Partial: m.Partial, Memory: m.Memory,
 		})
 	}
 	return out

@@ -398,4 +398,8 @@ func TestApplyWaitForANodeThatDies(t *testing.T) {
 	}
 }
 
-func (*fakeNode) OwnerErrors() map[string]string { return nil }
+func (n *fakeNode) OwnerErrors() map[string]string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.ownerErrors
+}

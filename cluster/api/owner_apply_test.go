@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	apiclient "github.com/pharos-lb/pharos/cluster/api/client"
+	"github.com/pharos-lb/pharos/cluster/api/peers"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/config"
 )
@@ -191,6 +192,8 @@ func TestHistoryAndRollbackOfOneOwner(t *testing.T) {
 	if _, err := s.as["shop"].Apply(t.Context(), &pharosv1.ApplyRequest{OfVersion: &first}); err != nil || s.weight("shop") != 2 || s.weight("blog") != 3 {
 		t.Fatalf("after the rollback, the weights are %d and %d: %v", s.weight("shop"), s.weight("blog"), err)
 	}
+	_, err = s.as["shop"].Apply(t.Context(), &pharosv1.ApplyRequest{OfVersion: new(first - 1)})
+	failed(t, err, codes.InvalidArgument, "would remove all")
 	page, err := s.as["shop"].History(t.Context(), &pharosv1.HistoryRequest{})
 	if err != nil || len(page.GetRecords()) != 3 || strings.Contains(page.String(), "blog") {
 		t.Errorf("the history of shop is %v, %v", page, err)
@@ -257,6 +260,9 @@ func TestOperateMovesOnlyTheWeightsOfASplit(t *testing.T) {
 	if err := set(operator, split, "[{pool: next, weight: 7}, {pool: shop, weight: 0}]"); err != nil || !strings.Contains(s.document("shop"), "weight: 7") {
 		t.Fatalf("move the weights: %v", err)
 	}
+	if err := set(operator, split+".shop.weight", "6"); err != nil || !strings.Contains(s.document("shop"), "weight: 6") {
+		t.Fatalf("move one weight: %v", err)
+	}
 	failed(t, set(operator, split, "[{pool: third, weight: 7}, {pool: shop, weight: 0}]"), codes.PermissionDenied, "only the weights")
 	failed(t, set(operator, "pools.shop.servers.a.weight", "2"), codes.PermissionDenied, `"admin"`)
 	failed(t, set(s.as[""], "pools.shop.servers.a.weight", "2"), codes.InvalidArgument, "add --owner shop")
@@ -270,4 +276,52 @@ func TestAClientForAnOwnerRefusesWhatAffectsTheCluster(t *testing.T) {
 	nobody.ActFor("nobody")
 	_, err = nobody.Apply(t.Context(), apply(teamDocument("nobody", 1)))
 	failed(t, err, codes.NotFound, "has no grant")
+}
+
+func TestAForgottenOwnerDoesNotReplaceThePlatform(t *testing.T) {
+	s := newTeams(t, "shop")
+	_, err := s.as[""].Apply(t.Context(), apply("pools: [{name: shop, servers: [{name: a, address: \"10.1.0.1:80\"}]}]"))
+	failed(t, err, codes.InvalidArgument, "add --owner")
+}
+
+func TestALaterOwnerOfTheSameNameCannotOpenValuesFromGit(t *testing.T) {
+	s := newTeams(t, "shop", "blog")
+	sealed, err := s.as["shop"].Seal(t.Context(), &pharosv1.SealRequest{Value: "Bearer " + t.Name()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.applies("shop", withHeader("shop", sealed.GetSealed()))
+	s.applies("shop", "")
+	s.applies("", platformOf("blog"))
+	if page, err := s.as["shop"].History(t.Context(), &pharosv1.HistoryRequest{}); err != nil || len(page.GetRecords()) != 2 {
+		t.Errorf("the history of a former owner is %v, %v", page, err)
+	}
+	s.applies("", platformOf("blog", "shop"))
+	_, err = s.as["shop"].Apply(t.Context(), apply(withHeader("shop", sealed.GetSealed())))
+	if got := failed(t, err, codes.InvalidArgument).FieldErrors.Error(); !strings.Contains(got, "was not sealed by this cluster for owner shop") {
+		t.Errorf("the errors are %s", got)
+	}
+}
+
+func TestAnOwnerSeesItsGrant(t *testing.T) {
+	s := newTeams(t, "shop", "blog")
+	got, err := s.as["shop"].ConfigWith(t.Context(), nil, "owner", "")
+	if err != nil || len(got.Config.Owners) != 1 || got.Config.Owners[0].Name != "shop" {
+		t.Errorf("got %s, %v", got.Config.Excerpt(), err)
+	}
+}
+
+func TestStatusOnAnyNodeShowsThatAnOwnersPartDoesNotRun(t *testing.T) {
+	s := newTeams(t, "blog", "shop")
+	n2 := s.members["n2"]
+	n2.node.mu.Lock()
+	n2.node.ownerErrors = map[string]string{"shop": "owner shop: the port is in use", "blog": "owner blog: the port is in use"}
+	n2.node.mu.Unlock()
+	s.gossip.set(peers.Member{Name: "n2", Control: n2.address, Alive: true, Ready: true, Partial: true})
+	for owner, want := range map[string]int{"": 2, "shop": 1} {
+		answer, err := s.as[owner].Status(t.Context(), &pharosv1.StatusRequest{})
+		if got := answer.GetNode().GetWarnings(); err != nil || strings.Count(fmt.Sprint(got), "in use") != want || !slices.Contains(got, "on n2, owner shop: the port is in use") {
+			t.Errorf("%q gets the warnings %q, %v", owner, got, err)
+		}
+	}
 }

@@ -92,7 +92,7 @@ func TestAMemberOfThePreviousReleaseRefusesSealingButNoRotation(t *testing.T) {
 	h := newTestCluster(t, "n2")
 	admin := h.client(t, "n1", "n1")
 	// That release has this opener, and must not take the value for a password in clear text.
-	sealed := h.members["n1"].identity.SealForGit("", newCredential())
+	sealed := h.members["n1"].identity.SealForGit(fsm.State{}, "", newCredential())
 	if _, err := h.members["n1"].identity.OpenSecret(credential.Purpose, sealed); err == nil || !(credential.Credential{Text: sealed}).Sealed() {
 		t.Errorf("%s does not look like a secret of another cluster", sealed)
 	}

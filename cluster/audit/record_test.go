@@ -15,6 +15,7 @@ const formatOne = `{"id":1796126400000000,"time":"2026-12-01T12:00:00Z","node":"
 {"id":1796126401500000,"time":"2026-12-01T12:00:01.5Z","node":"n1","by":"operator ann","role":"admin","from":"192.0.2.7","action":"apply","object":"pool <app>","outcome":"uncertain","reason":"no \"leader\"","version_before":6,"version":7,"comment":"für b1","count":3,"first":"2026-12-01T11:00:00Z","sum":"62fb1f98"}
 {"id":1796126402000000,"time":"2026-12-01T12:00:02Z","node":"n1","action":"drain","outcome":"refused","sum":"2676110e"}
 {"id":1796126403000000,"time":"2026-12-01T12:00:03Z","node":"n1","action":"inject-fault","outcome":"done","drill":"ABC","target":"n2","until":"2026-12-01T12:01:00Z","sum":"e0a727b4"}
+{"id":1796126404000000,"time":"2026-12-01T12:00:04Z","node":"n1","owner":"shop","action":"set","outcome":"done","sum":"5b8f5c43"}
 `
 
 var recordsOfFormatOne = []Record{
@@ -26,6 +27,7 @@ var recordsOfFormatOne = []Record{
 	},
 	{ID: 1796126402000000, Time: noon.Add(2 * time.Second), Node: "n1", Action: "drain", Outcome: Refused},
 	{ID: 1796126403000000, Time: noon.Add(3 * time.Second), Node: "n1", Action: "inject-fault", Outcome: Done, Drill: "ABC", Target: "n2", Until: noon.Add(time.Minute)},
+	{ID: 1796126404000000, Time: noon.Add(4 * time.Second), Node: "n1", Action: "set", Outcome: Done, Owner: "shop"},
 }
 
 func TestAJournalOfFormat1IsRead(t *testing.T) {

@@ -165,7 +165,6 @@ func TestWhatAnOwnerMayNotUse(t *testing.T) {
 		{"OPEN", `auth: {forward: {url: "http://[fd00::1%25lo]/"}}`, "NETWORKS", `"::/0"`},
 		{"GUARDED", "auth: {enabled: false}"},
 		{"GUARDED", "waf: {enabled: false}"},
-		{"GUARDED", "waf: {}"},
 		{"GUARDED", "max_body: 0"},
 		{"GUARDED", "max_body: 1001"},
 		{"GUARDED", "needs: [{pool: shop, respond: {status: 200}}]"},

@@ -374,7 +374,7 @@ func (l Listener) check(c *Checker, path string) {
 		return
 	}
 	switch {
-	case l.Extends() && len(l.Routes) > 0:
+	case l.Extends() && len(l.Routes) > 0 && c.Source != nil && len(c.Source.Errors) == 0:
 		c.Add(path+".name", "has routes, but no vip, port and protocol: if this is an owner's document, add --owner")
 	case c.Has(path, "redirect_https", l) && l.Protocol == ProtocolHTTP:
 		if c.Has(path, "pool", l) {

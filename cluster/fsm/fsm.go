@@ -32,8 +32,6 @@ type State struct {
 	Rotation *Rotation `json:"rotation,omitempty"`
 	// APITokens has the tokens for the control API.
 	APITokens APITokens `json:"api_tokens,omitempty"`
-	// Granted says since when each owner has its grant. What was recorded for that name before is another team's.
-	Granted map[string]time.Time `json:"granted,omitempty"`
 	// Follow is how the leader follows the registry's database; nil: it does not.
 	Follow *Follow `json:"follow,omitempty"`
 	// Trust has the certificates that the cluster accepts; nil: all that its CA has signed.
@@ -62,6 +60,8 @@ type Desired struct {
 	OwnerTrials map[string]*Trial `json:"owner_trials,omitempty"`
 	// Rows has the servers that the registry's database has for pools, by config.Pool.Source.
 	Rows map[string]Rows `json:"rows,omitempty"`
+	// Granted says since when each owner has its grant. What was recorded or sealed for that name before is another team's.
+	Granted map[string]time.Time `json:"granted,omitempty"`
 	// Denied has the clients whose packets all nodes drop, by network.
 	Denied Denials `json:"denied,omitempty"`
 	// Active has the server that gets the work of each pool with balance active_passive, by pool.

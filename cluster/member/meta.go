@@ -46,6 +46,8 @@ type Meta struct {
 	// LogFailed says that the node takes no part in Raft, for example because its log is
 	// damaged.
 	LogFailed bool
+	// Partial says that the node runs its version without the newest objects of some owner.
+	Partial bool
 	// Memory is how much memory the node may use, in bytes, rounded down to a MiB. It is 0 if
 	// this is unknown.
 	Memory uint64
@@ -103,6 +105,7 @@ const (
 	flagDraining
 	flagOutdated
 	flagLogFailed
+	flagPartial
 )
 
 // encode returns at most memberlist.MetaMaxSize bytes.
@@ -131,6 +134,9 @@ func (m Meta) encode() ([]byte, error) {
 	}
 	if m.Outdated {
 		flags |= flagOutdated
+	}
+	if m.Partial {
+		flags |= flagPartial
 	}
 	if m.LogFailed {
 		flags |= flagLogFailed
@@ -209,6 +215,7 @@ func decodeMeta(b []byte) (Meta, error) {
 				return Meta{}, fmt.Errorf("%w: flags of %d bytes", ErrMetaFormat, len(value))
 			}
 			m.Ready, m.Draining, m.Outdated = value[0]&flagReady != 0, value[0]&flagDraining != 0, value[0]&flagOutdated != 0
+			m.Partial = value[0]&flagPartial != 0
 			m.LogFailed = value[0]&flagLogFailed != 0
 		case tagApplied:
 			m.AppliedVersion, err = decodeNumber(value, "applied version", math.MaxUint64)

@@ -62,12 +62,20 @@ func (id *Identity) KeepGitKey(s fsm.State, now time.Time) (*fsm.PutKeys, error)
 	return &fsm.PutKeys{Kind: fsm.GitKeys, Base: s.Keys[fsm.GitKeys].Version, Keys: []fsm.Key{{ID: gitKeysID, Sealed: sealed, Makes: true, Created: now}}}, nil
 }
 
+// boundTo binds a value to an owner and to its present grant, since a later owner of the same name is another team.
+func boundTo(s fsm.State, owner string) []byte {
+	if granted, ok := s.Granted[owner]; ok {
+		owner += " " + granted.UTC().Format(time.RFC3339Nano)
+	}
+	return additional("git "+owner, "")
+}
+
 // SealForGit encrypts a value for any secret in the documents of one owner. Its nonce is random, so that nobody
 // can compare a guess with a value in a repository.
-func (id *Identity) SealForGit(owner, plain string) string {
+func (id *Identity) SealForGit(s fsm.State, owner, plain string) string {
 	aead, _ := newAEAD([]byte(id.gitKey())) // fails only for another length
 	nonce := randomBytes(aead.NonceSize())
-	return gitPrefix + base64.StdEncoding.EncodeToString(aead.Seal(nonce, nonce, []byte(plain), additional("git "+owner, "")))
+	return gitPrefix + base64.StdEncoding.EncodeToString(aead.Seal(nonce, nonce, []byte(plain), boundTo(s, owner)))
 }
 
 // GitOpener returns a function that decrypts what SealForGit has encrypted for an owner. Its errors are for operators.
@@ -81,7 +89,7 @@ func (id *Identity) GitOpener(s fsm.State, owner string) func(sealed string) (st
 		all, err := keys()
 		for _, key := range all {
 			if aead, err := newAEAD([]byte(key)); err == nil && len(box) > aead.NonceSize() {
-				if plain, err := aead.Open(nil, box[:aead.NonceSize()], box[aead.NonceSize():], additional("git "+owner, "")); err == nil {
+				if plain, err := aead.Open(nil, box[:aead.NonceSize()], box[aead.NonceSize():], boundTo(s, owner)); err == nil {
 					return string(plain), nil
 				}
 			}

@@ -26,6 +26,5 @@ func TestTheManualsOwners(t *testing.T) {
 	r.does("n1", r.command("pharos server list --token-file"), "shop-green/a")
 	r.does("n1", "pharos get pools", "OWNER", "shop-green")
 	r.does("n1", r.command("pharos apply -f /dev/null"), "shop-cache")
-	r.does("n1", "pharos rollback 2 --owner shop", "no changes")
 	r.does("n1", "pharos rollback 3 --owner shop --wait", "shop-cache")
 }

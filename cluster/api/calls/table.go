@@ -183,7 +183,7 @@ var All = []Call{
 	{Name: "NodeLogs"},
 }
 
-var splitPath = regexp.MustCompile(`^listeners\..+\.routes\..+\.split$`)
+var splitPath = regexp.MustCompile(`^listeners\..+\.routes\..+\.split(\..+\.weight)?$`)
 
 func setsSplit(request any) bool {
 	set, _ := request.(*pharosv1.SetRequest)

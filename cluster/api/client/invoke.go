@@ -109,6 +109,13 @@ func (ns *nodes) anywhere(ctx context.Context, method string, args, reply any, o
 		tried = append(tried, n.node)
 		var sent, stale bool
 		sent, stale, err = ns.once(ctx, n.node, method, args, reply, opts)
+		for _, other := range ns.all { // During a rolling upgrade, another node may have the call.
+			if err != nil && err.Code == codes.Unimplemented && other != n.node {
+				if _, _, second := ns.once(ctx, other, method, args, reply, opts); second == nil || !second.Unreached || second.Uncertain {
+					err = second
+				}
+			}
+		}
 		unavailable := err != nil && (err.Code == codes.Unavailable || err.Code == codes.Aborted)
 		harmless := reads || !sent || unavailable && c.Changes(args) && !err.Uncertain
 		if !harmless || !unavailable && (!stale || n.stale) || ctx.Err() != nil {

@@ -14,17 +14,14 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/configdoc"
 	"github.com/pharos-lb/pharos/cluster/api/history"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
-	"github.com/pharos-lb/pharos/cluster/api/prepare"
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/config/diff"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
 // Get implements pharosv1.ControlServer.
 func (s *Service) Get(ctx context.Context, request *pharosv1.GetRequest) (*pharosv1.GetResponse, error) {
 	snapshot, owner := s.Cluster.State().Snapshot, request.GetOwner()
-	if err := prepare.CheckOwner(snapshot.Config, owner); err != nil {
-		return nil, err
-	}
 	if request.Version != nil {
 		var err error
 		if snapshot, err = history.ConfigOf(history.Of(s.Cluster.State(), owner), request.GetVersion()); err != nil {
@@ -32,7 +29,10 @@ func (s *Service) Get(ctx context.Context, request *pharosv1.GetRequest) (*pharo
 		}
 	}
 	if owner != config.Platform || !request.GetAllOwners() {
-		snapshot.Config = snapshot.Config.Part(owner)
+		grant := snapshot.Config.Grant(owner)
+		if snapshot.Config = snapshot.Config.Part(owner); grant != nil && request.GetKind() == diff.KindOwner && !request.GetDocument() {
+			snapshot.Config.Owners = []config.Owner{*grant}
+		}
 	}
 	config := s.Redactor.Config(ctx, snapshot.Config)
 	if request.GetDocument() {
@@ -61,9 +61,6 @@ func (s *Service) History(_ context.Context, request *pharosv1.HistoryRequest) (
 		return nil, err
 	}
 	state := s.Cluster.State()
-	if err := prepare.CheckOwner(state.Snapshot.Config, request.GetOwner()); err != nil {
-		return nil, err
-	}
 	response := history.Page(history.Of(state, request.GetOwner()), request)
 	if request.Version == nil && request.GetOwner() == config.Platform {
 		response.Drains = history.DrainsOfPage(s.Auditor.Drains(), state.History, request, response)

@@ -47,6 +47,9 @@ func (s *Service) Status(ctx context.Context, request *pharosv1.StatusRequest) (
 		Node: seen.Status(s.statuses.WithClusterWarnings(s.Node.Status(ctx))), Members: seen.Members(s.peers.Describe()),
 		Leader: leader, Version: state.Snapshot.Version, Owner: request.GetOwner(),
 	}
+	for _, warning := range s.peers.OwnerWarnings(ctx, request.GetOwner()) {
+		response.Node.Warnings = append(response.Node.Warnings, seen.Reason("", warning))
+	}
 	response.Trial, response.OwnerTrials = view.RunningTrials(state, request.GetOwner())
 	if seen.All() {
 		response.Registry = view.Registry(state)

@@ -3,6 +3,7 @@ package peers
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -81,6 +82,24 @@ func (g *Group) askApplied(ctx context.Context, member Member, revision uint64) 
 		return nil, err
 	}
 	return pharosv1.NewPeerClient(conn).WaitApplied(ctx, &pharosv1.WaitAppliedRequest{Revision: revision}, grpc.WaitForReady(true))
+}
+
+// OwnerWarnings says which other nodes cannot run the newest objects of an owner, and why. For the platform, it covers all owners.
+func (g *Group) OwnerWarnings(ctx context.Context, owner string) (all []string) {
+	partial := slices.DeleteFunc(g.Live(), func(m Member) bool { return !m.Partial })
+	const anyRevision = 1 // 0 would ask for the leader's read index.
+	answers, _ := AskLive(ctx, g, partial, func(ctx context.Context, m Member) (*pharosv1.WaitAppliedResponse, error) {
+		return g.askApplied(ctx, m, anyRevision)
+	})
+	for node, answer := range answers {
+		for of, reason := range answer.GetOwnerErrors() {
+			if owner == config.Platform || of == owner {
+				all = append(all, "on "+node+", "+reason)
+			}
+		}
+	}
+	slices.Sort(all)
+	return all
 }
 
 // AwaitHere waits until this node runs a revision or a later one, or has found that it cannot.

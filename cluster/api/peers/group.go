@@ -51,6 +51,7 @@ type Member struct {
 	ClockOffset    time.Duration // its clock minus the clock of this node
 	Build          uint64        // see compat.Heartbeat
 	Outdated       bool          // its build cannot read something in the log
+	Partial        bool          // it runs its version without the newest objects of some owner
 	LogFailed      bool          // its log is unusable, so it takes no part in Raft
 	Memory         uint64        // The member may use this many bytes. It is 0 if unknown.
 }

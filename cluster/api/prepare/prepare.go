@@ -65,13 +65,22 @@ func (p *Preparer) Requested(ctx context.Context, request *pharosv1.ApplyRequest
 		if fieldErrs := p.firewallsFit(part); len(fieldErrs) > 0 {
 			err = apierr.Invalid(fieldErrs)
 		}
+		// Versions are cluster-wide, so a wrong number easily is one from before the owner's first change.
+		if err == nil && owner != config.Platform && !part.HasObjects() && !request.GetAllowEmpty() {
+			err = status.Errorf(codes.InvalidArgument, `owner %s had no objects in version %d, so this would remove all of them; nothing was changed: "pharos history" lists its versions`, owner, snapshot.Version)
+		}
 		return part, err
 	}
-	config, err := p.parse(ctx, owner, request.GetFile(), request.GetDocument())
-	if err == nil && !config.HasObjects() && !request.GetAllowEmpty() {
+	part, err := p.parse(ctx, owner, request.GetFile(), request.GetDocument())
+	present := p.Cluster.State().Snapshot.Config
+	switch {
+	case err != nil, request.GetAllowEmpty():
+	case !part.HasObjects():
 		err = status.Error(codes.InvalidArgument, configdoc.EmptyMessage(request.GetFile()))
+	case owner == config.Platform && len(present.Owners) > 0 && len(present.VIPs) > 0 && len(part.VIPs)+len(part.Owners) == 0:
+		err = status.Error(codes.InvalidArgument, "the document looks like an owner's, and would remove all VIPs and grants; nothing was changed: add --owner, or --allow-empty to remove them")
 	}
-	return config, err
+	return part, err
 }
 
 // parse parses a document and encrypts its secrets, so that none is in clear text from here on.

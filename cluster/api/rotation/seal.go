@@ -36,7 +36,7 @@ func (s *Service) Seal(ctx context.Context, request *pharosv1.SealRequest) (*pha
 	if err := s.keepGitKey(ctx); err != nil {
 		return nil, err
 	}
-	return &pharosv1.SealResponse{Sealed: s.Identity.SealForGit(owner, value)}, nil
+	return &pharosv1.SealResponse{Sealed: s.Identity.SealForGit(state, owner, value)}, nil
 }
 
 // keepGitKey makes sure that the state has the key with which values for Git are sealed now.

@@ -309,6 +309,9 @@ func SeenBy(owner string, from, to config.Config) (config.Config, config.Config)
 		without := func(t, other *config.ListenerTLS) *config.ListenerTLS {
 			own := *t
 			own.Certificates = objects.Filter(t.Certificates, func(k int) bool { return !slices.Contains(other.Certificates, t.Certificates[k]) })
+			if reflect.ValueOf(own).IsZero() {
+				return nil
+			}
 			return &own
 		}
 		was.TLS, is.TLS = without(was.TLS, is.TLS), without(is.TLS, was.TLS)

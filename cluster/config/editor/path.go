@@ -129,6 +129,16 @@ func findIn(n *yamldoc.Node, path string, create bool) (location, error) {
 			}
 			at = location{node: &parent.Items[i], typ: t.Elem(), remove: func() { parent.Items = slices.Delete(parent.Items, i, i+1) }}
 			step, next = names[i], after
+		case t == reflect.TypeFor[[]config.Share](): // The pools of a split serve as its names.
+			var pools []string
+			for i := range parent.Items {
+				pools = append(pools, parent.Items[i].Under("pool").Text)
+			}
+			i, after := NamedBy(rest, pools)
+			if i < 0 || after == "" {
+				return at, fmt.Errorf("%s: set split.POOL.weight for one of %s, or give the whole list, such as '[{pool: a, weight: 1}]'", path, shortList(pools))
+			}
+			at, step, next = location{node: &parent.Items[i], typ: t.Elem()}, pools[i], after
 		case t.Kind() == reflect.Map && (parent.Kind == yamldoc.Mapping || parent.Kind == yamldoc.Null):
 			i := slices.IndexFunc(parent.Pairs, func(p yamldoc.Pair) bool { return strings.EqualFold(p.Key, rest) }) // A key may have dots.
 			if i < 0 {

@@ -19,6 +19,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/client"
 	"github.com/pharos-lb/pharos/cluster/api/setup"
 	"github.com/pharos-lb/pharos/cluster/boundedfile"
+	"github.com/pharos-lb/pharos/cluster/textfile"
 )
 
 // Ask calls question with a client of the node that the options name. The time limit is
@@ -127,7 +128,7 @@ func (o *Options) Token() (string, error) {
 		return os.Getenv(tokenVariable), nil
 	}
 	text, err := boundedfile.ReadFile(o.tokenFile, boundedfile.Small)
-	if err == nil && len(bytes.TrimSpace(text)) == 0 {
+	if text = textfile.Decode(text); err == nil && len(bytes.TrimSpace(text)) == 0 {
 		err = fmt.Errorf("%s is empty: it must contain a token from \"pharos token create --role\"", o.tokenFile)
 	}
 	return string(text), err

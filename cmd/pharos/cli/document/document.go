@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -108,7 +109,7 @@ func Read(paths []string, o Options) (*Document, error) {
 func (d *Document) load(paths []string, stdin io.Reader) error {
 	size, seen := 0, map[string]bool{}
 	for _, path := range paths {
-		files, err := filesOf(path)
+		files, err := filesOf(path, paths)
 		if err != nil {
 			return err
 		}
@@ -135,22 +136,47 @@ func (d *Document) load(paths []string, stdin io.Reader) error {
 }
 
 // filesOf returns the documents in a directory, in the order of their names. Any other path stands for itself.
-func filesOf(path string) (files []string, err error) {
+// given has all paths of the command.
+func filesOf(path string, given []string) (files []string, err error) {
 	if path == Stdin || !isDirectory(path) {
 		return []string{path}, nil
 	}
 	entries, err := os.ReadDir(path)
 	for _, e := range entries {
-		// Other backups of editors have another extension.
-		if file := filepath.Join(path, e.Name()); !strings.ContainsAny(e.Name()[:1], ".#~") &&
-			slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(file))) && !isDirectory(file) {
-			files = append(files, file)
+		file := filepath.Join(path, e.Name())
+		within := func(other string) bool { return strings.HasPrefix(filepath.Clean(other)+"/", file+"/") }
+		switch {
+		case strings.ContainsAny(e.Name()[:1], ".#~"): // Other backups of editors have another extension.
+		case !isDirectory(file):
+			if slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(file))) {
+				files = append(files, file)
+			}
+		case !slices.ContainsFunc(given, within) && hasYAML(file):
+			return nil, fmt.Errorf("the subdirectory %s has YAML files, which are not read, so their objects would be removed: add -f %[1]s, or move it out of %s", file, path)
 		}
 	}
 	if err == nil && len(files) == 0 {
 		err = fmt.Errorf("the directory %s has no *.yaml, *.yml or *.json file; subdirectories are not read", path)
 	}
 	return files, err
+}
+
+// hasYAML reports whether a directory tree has a YAML file that is not hidden.
+func hasYAML(dir string) (found bool) {
+	_ = fs.WalkDir(os.DirFS(dir), ".", func(path string, e fs.DirEntry, err error) error { // It returns no error.
+		switch {
+		case err != nil, path == ".":
+		case strings.HasPrefix(e.Name(), "."):
+			if e.IsDir() {
+				return fs.SkipDir
+			}
+		case slices.Contains([]string{".yaml", ".yml"}, strings.ToLower(filepath.Ext(path))):
+			found = true
+			return fs.SkipAll
+		}
+		return nil
+	})
+	return found
 }
 
 func isDirectory(path string) bool {

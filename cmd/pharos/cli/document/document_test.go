@@ -86,7 +86,7 @@ func TestADirectoryIsReadInTheOrderOfNames(t *testing.T) {
 	checkout(t, files{
 		"d/20.yml": "\ufeff" + strings.ReplaceAll(named("second"), "\n", "\r\n"), "d/10.yaml": named("first"), "d/comments.yaml": "# nothing yet\npools:\n",
 		"d/30.json":      `{"pools": [{"name": "third", "servers": [{"name": "a", "address": "10.0.1.1:80"}]}]}`,
-		"d/.hidden.yaml": "no", "d/10.yaml~": "no", "d/#10.yaml#": "no", "d/10.yaml.orig": "no", "d/README.md": "no", "d/below.yaml/a.yaml": "no",
+		"d/.hidden.yaml": "no", "d/10.yaml~": "no", "d/#10.yaml#": "no", "d/10.yaml.orig": "no", "d/README.md": "no", "d/below.yaml/keys.json": "no",
 	})
 	c, err := parse(Options{Stdin: strings.NewReader(named("last"))}, "d", Stdin)
 	var names []string
@@ -95,6 +95,16 @@ func TestADirectoryIsReadInTheOrderOfNames(t *testing.T) {
 	}
 	if got := strings.Join(names, " "); err != nil || got != "first second third last" {
 		t.Errorf("%s, %v", got, err)
+	}
+}
+
+func TestASubdirectoryIsNotSkippedSilently(t *testing.T) {
+	checkout(t, files{"d/a.yaml": pool, "d/more/b.yaml": strings.Replace(pool, "app", "other", 1)})
+	if _, err := parse(Options{}, "d"); err == nil || !strings.Contains(err.Error(), "add -f d/more") {
+		t.Errorf("the error is %v", err)
+	}
+	if c, err := parse(Options{}, "d", "./d/more/"); err != nil || len(c.Pools) != 2 {
+		t.Errorf("got %d pools, %v", len(c.Pools), err)
 	}
 }
 

@@ -115,6 +115,7 @@ type Status struct {
 	AppliedVersion  uint64     `json:"applied_version"`
 	ApplyError      string     `json:"apply_error,omitempty"`
 	Trial           *Trial     `json:"trial,omitempty"`
+	Owner           string     `json:"owner,omitempty"` // The status has only what this owner may see.
 	OwnerTrials     []*Trial   `json:"owner_trials,omitempty"`
 	Draining        bool       `json:"draining"`
 	Connections     int64      `json:"connections"`
@@ -141,7 +142,7 @@ func StatusOf(s *pharosv1.StatusResponse) Status {
 	view := Status{
 		Node: n.GetName(), SoftwareVersion: n.GetSoftwareVersion(), Engine: n.GetEngine(), Started: cli.Timestamp(n.GetStarted()),
 		Leader: s.GetLeader(), Version: s.GetVersion(), AppliedVersion: n.GetAppliedVersion(), ApplyError: n.GetApplyError(),
-		Trial: TrialOf(s.GetTrial()), OwnerTrials: TrialsOf(s.GetOwnerTrials()),
+		Trial: TrialOf(s.GetTrial()), OwnerTrials: TrialsOf(s.GetOwnerTrials()), Owner: s.GetOwner(),
 		Draining: n.GetDraining(), Connections: n.GetConnections(), InFlight: n.GetInFlight(), Warnings: n.GetWarnings(),
 		OldProcessConnections: n.GetOldProcessConnections(),
 		VIPs:                  cli.Map(n.GetVips(), vipOf), Listeners: cli.Map(n.GetListeners(), listenerOf), Pools: cli.Map(n.GetPools(), poolOf),

@@ -62,7 +62,9 @@ func (v Status) Table(w io.Writer) {
 	}
 	cli.Row(w, "connections", fmt.Sprintf("%s, requests in flight %d", connections, v.InFlight))
 	cli.Row(w, "servers", serverCounts(v.Pools))
-	cli.Row(w, "steering", v.Steering.sentence())
+	if v.Owner == "" {
+		cli.Row(w, "steering", v.Steering.sentence())
+	}
 	if v.Registry != nil {
 		cli.Row(w, "registry", v.Registry.sentence(v.Leader != ""))
 	}
