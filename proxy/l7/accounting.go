@@ -61,7 +61,7 @@ func (ac *accounting) countClient(why *step.Reason) {
 	if why != nil && x.answer.status/100 == 4 {
 		l.Refusals = 1
 	}
-	x.l.Clients.Note(x.w.number, x.owner(), x.request.client, x.w.loop.Now(), l)
+	x.l.Clients.Note(x.w.number, ownerOf(x), x.request.client, x.w.loop.Now(), l)
 }
 
 // countForTrial counts the request for a configuration on trial. A request without a route counts as an error, since

@@ -53,7 +53,7 @@ func countSession(c *census.Census, s *session) {
 	var in, out int64
 	s.exchanges(func(x *exchange) {
 		busy = true
-		if one := x.describe(bare); c.Matches(&one) {
+		if one := describeExchange(x, bare); c.Matches(&one) {
 			if requests++; requests == 1 || x.began < began {
 				shown, began = one, x.began
 			}
@@ -66,8 +66,8 @@ func countSession(c *census.Census, s *session) {
 	}
 }
 
-// describe adds what is known of a request to the description of its connection.
-func (x *exchange) describe(c census.Connection) census.Connection {
+// describeExchange adds what is known of a request to the description of its connection.
+func describeExchange(x *exchange, c census.Connection) census.Connection {
 	c.State, c.Owner = censusStates[x.state], x.frontend.Owner
 	if x.request.client != x.peer.Addr() {
 		c.Behind = x.request.client

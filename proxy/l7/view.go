@@ -106,15 +106,15 @@ func (v *view) VIPPort() uint16 { return v.x.localAddress().Port() }
 
 // Names implements [step.Request].
 func (v *view) Names() step.Names {
-	n := step.Names{Node: v.x.w.node, Listener: v.x.l.Name, Owner: v.x.owner()}
+	n := step.Names{Node: v.x.w.node, Listener: v.x.l.Name, Owner: ownerOf(v.x)}
 	if v.x.rule != nil {
 		n.Route = v.x.rule.Name
 	}
 	return n
 }
 
-// owner returns whose request it is: that of its route, or else of its listener.
-func (x *exchange) owner() string {
+// ownerOf returns whose request it is: that of its route, or else of its listener.
+func ownerOf(x *exchange) string {
 	if x.rule != nil {
 		return x.rule.Owner
 	}
