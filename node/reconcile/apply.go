@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/node/plan"
 	"github.com/pharos-lb/pharos/proxy"
@@ -20,6 +21,10 @@ import (
 func (r *Reconciler) adopt(ctx context.Context, desired fsm.Desired) {
 	if r.running != nil && desired.Revision <= r.running.Revision {
 		return // the log is being replayed, and has not reached the state from disk yet
+	}
+	signs := func(p config.Pool) bool { return p.Persistence != nil && p.Persistence.Format != config.CookiePlain }
+	if len(desired.Keys[fsm.CookieKeys].Keys) == 0 && slices.ContainsFunc(desired.Snapshot.Config.Pools, signs) {
+		return // The first configuration has overtaken the first leader's keys, which the next revision brings.
 	}
 	now := time.Now()
 	r.schedule(ctx, r.trial.own(desired, r.started, now), now)
