@@ -19,6 +19,7 @@ import (
 	"github.com/pharos-lb/pharos/node/discovery/database"
 	"github.com/pharos-lb/pharos/node/discovery/registry"
 	"github.com/pharos-lb/pharos/node/faults"
+	"github.com/pharos-lb/pharos/node/kubernetes"
 	"github.com/pharos-lb/pharos/node/limits"
 	"github.com/pharos-lb/pharos/node/mandate"
 	"github.com/pharos-lb/pharos/node/membership"
@@ -196,6 +197,7 @@ func (n *Node) controlTasks() []task {
 		},
 		Alive: func(node string) bool { return peers.Locate(node) != "" },
 	}
+	services := &kubernetes.Controller{Self: self, Cluster: n.store, Apply: n.api.ApplyPart, Logger: n.logger}
 	updater := &steering.Updater{
 		Self: n.config, Started: n.started, Store: n.store, Members: n.members, Reconciler: n.reconciler, Speaker: n.speaker,
 		Steering: n.steering, Forwarding: n.forwarding, Flows: n.newFlowExchange(), Logger: n.logger,
@@ -227,6 +229,7 @@ func (n *Node) controlTasks() []task {
 		{"mending", n.awaitRepair},
 		{"reserve on the disk", func(ctx context.Context) error { return datadir.KeepReserve(ctx, dir, n.logger) }},
 		{"registry", syncer.Run},
+		{"kubernetes", services.Run},
 		{"steering's members", updater.Run},
 		{"active servers", failover.Run},
 		{"shared keys", keyRotator.Run},

@@ -25,6 +25,8 @@ type Config struct {
 	Listeners    []Listener    `json:"listeners" empty:"ok"`               // the ports of the VIPs (frontends), and how their traffic is handled
 	Pools        []Pool        `json:"pools" empty:"ok"`                   // the groups of backend servers (upstreams)
 	Owners       []Owner       `json:"owners" empty:"ok" max:"1000"`       // the teams and controllers that have documents of their own, and what each may use
+	// Kubernetes are the clusters whose Services of type LoadBalancer get addresses, or whose Services are servers of pools.
+	Kubernetes []Kubernetes `json:"kubernetes" empty:"ok" max:"100"`
 	// Steering forwards packets to the node that owns their connection when a router sends them to a different node, as
 	// after an ECMP rehash. Default: on.
 	Steering *Steering `json:"steering" null:"write {} for the defaults, or remove it, which means the same"`
@@ -100,7 +102,7 @@ func (c Config) Clone() Config { return schema.DeepCopy(c) }
 // returns false, they may still be equal.
 func (c Config) Is(other Config) bool {
 	return objects.SameList(c.VIPs, other.VIPs) && objects.SameList(c.Neighbors, other.Neighbors) && objects.SameList(c.Certificates, other.Certificates) &&
-		objects.SameList(c.Listeners, other.Listeners) && objects.SameList(c.Pools, other.Pools) && objects.SameList(c.Owners, other.Owners) &&
+		objects.SameList(c.Listeners, other.Listeners) && objects.SameList(c.Pools, other.Pools) && objects.SameList(c.Owners, other.Owners) && objects.SameList(c.Kubernetes, other.Kubernetes) &&
 		c.Steering == other.Steering && c.History == other.History && c.Registry == other.Registry &&
 		c.AccessLog == other.AccessLog && c.Tracing == other.Tracing
 }
@@ -110,6 +112,7 @@ func (c Config) Is(other Config) bool {
 func (c Config) Sharing(other Config) Config {
 	c.VIPs, c.Neighbors = objects.Share(other.VIPs, c.VIPs), objects.Share(other.Neighbors, c.Neighbors)
 	c.Certificates, c.Owners = objects.Share(other.Certificates, c.Certificates), objects.Share(other.Owners, c.Owners)
+	c.Kubernetes = objects.Share(other.Kubernetes, c.Kubernetes)
 	c.Listeners, c.Pools = objects.Share(other.Listeners, c.Listeners), objects.Share(other.Pools, c.Pools)
 	return c
 }

@@ -79,11 +79,14 @@ const (
 // Discovered is the name of the server that stands for all that ServersFrom finds.
 const Discovered = "discovered"
 
-// AllServers returns the servers of a pool, and those that stand for what ServersByDNS and ServersFrom find.
+// AllServers returns the servers of a pool, and those that stand for what ServersByDNS, Services and ServersFrom find.
 func (p Pool) AllServers() []Server {
 	all := slices.Clip(p.Servers)
 	for _, d := range p.ServersByDNS {
 		all = append(all, d.server())
+	}
+	for _, s := range p.Services {
+		all = append(all, s.server())
 	}
 	if p.ServersFrom == nil {
 		return all
@@ -104,7 +107,7 @@ func (f ServersFrom) where() Endpoint {
 
 // usesDiscovery reports whether only the running nodes know how many servers the pool has.
 func (p Pool) usesDiscovery() bool {
-	return p.ServersFrom != nil || len(p.ServersByDNS) > 0 || slices.ContainsFunc(p.Servers, func(s Server) bool { return s.Address.Host() != "" || s.CheckHost != "" })
+	return p.ServersFrom != nil || len(p.ServersByDNS)+len(p.Services) > 0 || slices.ContainsFunc(p.Servers, func(s Server) bool { return s.Address.Host() != "" || s.CheckHost != "" })
 }
 
 // checkDiscovery checks where a pool's servers are from.

@@ -248,6 +248,9 @@ func (g *confinement) grants() {
 // object checks one certificate, listener, route or pool.
 func (g *confinement) object(owner, list string, i int, object any, in *Listener) {
 	g.owner, g.grant, g.route, g.shared = owner, nil, nil, nil
+	if g.cfg.KubernetesOf(owner) != nil {
+		return // Only the controller writes these objects.
+	}
 	if at, known := g.Known["owners"][owner]; known {
 		g.grant = &g.cfg.Owners[at]
 	} else if owner != Platform {

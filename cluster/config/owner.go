@@ -56,7 +56,7 @@ func (c Config) HostOwners(listener string) func(host string) string {
 func (l *Listener) Extends() bool { return l.VIP == "" && l.Port == 0 && l.Protocol == "" }
 
 // Part returns what an owner's document has: its objects, without their key owner. For each shared listener that it
-// uses, it has one that Extends it. The platform's part also has the VIPs, neighbors, grants and settings. Without
+// uses, it has one that Extends it. The platform's part also has the neighbors, grants and settings. Without
 // owners, that is the whole configuration.
 func (c Config) Part(owner string) Config {
 	var part Config
@@ -64,7 +64,9 @@ func (c Config) Part(owner string) Config {
 		if part = c; len(c.Owners) == 0 {
 			return c
 		}
+		part.Owners = objects.Filter(c.Owners, func(i int) bool { return c.KubernetesOf(c.Owners[i].Name) == nil })
 	}
+	part.VIPs = ownedBy(c.VIPs, owner, vipOwner)
 	part.Certificates = ownedBy(c.Certificates, owner, certificateOwner)
 	part.Pools = ownedBy(c.Pools, owner, poolOwner)
 	part.Listeners = nil
@@ -93,6 +95,9 @@ func (c Config) Part(owner string) Config {
 // and then those of each owner by its name, so the result does not depend on the order of changes. It shares with c what
 // has not changed. It may be invalid, and it lacks what was added to a shared listener that is gone: see Conflicts.
 func (c Config) With(owner string, part Config) Config {
+	if owner == Platform {
+		part.Owners = part.withKubernetesGrants()
+	}
 	if owner == Platform && len(c.Owners) == 0 {
 		return part
 	}
@@ -100,6 +105,7 @@ func (c Config) With(owner string, part Config) Config {
 	if owner == Platform {
 		next = part
 	}
+	next.VIPs = replaceOwned(c.VIPs, part.VIPs, owner, vipOwner)
 	next.Certificates = replaceOwned(c.Certificates, part.Certificates, owner, certificateOwner)
 	next.Pools = replaceOwned(c.Pools, part.Pools, owner, poolOwner)
 	// For each of the platform's listeners, shared has the one with everybody's routes, and mine the one with this owner's.
@@ -128,6 +134,7 @@ func (c Config) With(owner string, part Config) Config {
 	return next.Sharing(c)
 }
 
+func vipOwner(v *VIP) *string                 { return &v.Owner }
 func certificateOwner(c *Certificate) *string { return &c.Owner }
 func listenerOwner(l *Listener) *string       { return &l.Owner }
 func routeOwner(r *Route) *string             { return &r.Owner }
@@ -197,10 +204,12 @@ func (l *Listener) setCertificates(names []string) {
 	l.TLS.Certificates = names
 }
 
-// OwnerOf returns the owner of an object. kind is certificate, listener, route, pool or server. A route's name is
+// OwnerOf returns the owner of an object. kind is vip, certificate, listener, route, pool or server. A route's name is
 // LISTENER/ROUTE, and a server's POOL/SERVER. All else belongs to the Platform, and so does what does not exist.
 func (x *Index) OwnerOf(kind, name string) string {
 	switch kind {
+	case "vip":
+		return x.VIP(name).Owner
 	case "certificate":
 		if i, ok := x.certificates()[name]; ok {
 			return x.config.Certificates[i].Owner

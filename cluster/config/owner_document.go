@@ -24,7 +24,7 @@ func ParsePart(open credential.Opener, file string, doc []byte, cluster Config) 
 	}
 	c := NewChecker(d.Config, open)
 	c.Source, c.Incomplete, c.Extensions, c.shared = d.source, d.source.IncompleteLists(), true, cluster.Index()
-	c.Incomplete["vips"], c.Incomplete["owners"] = true, true
+	c.Incomplete["vips"], c.Incomplete["owners"], c.Incomplete["kubernetes"] = true, true, true
 	c.only("", d.Root, "belongs in the platform's document: that of an owner has certificates, listeners and pools", "certificates", "listeners", "pools")
 	for i := range d.Config.Listeners {
 		if items := under(d.Root, "listeners").Items; d.Config.Listeners[i].Extends() && i < len(items) {
@@ -117,11 +117,14 @@ func Locate(file string, doc []byte, errs diag.FieldErrors) diag.FieldErrors {
 	return errs
 }
 
-// ownedObject is a certificate, listener, route or pool.
+// ownedObject is a VIP, certificate, listener, route or pool.
 type ownedObject struct{ kind, name, owner, path string }
 
 // eachOwned calls visit for the objects that can have an owner.
 func (c Config) eachOwned(visit func(ownedObject)) {
+	for i := range c.VIPs {
+		visit(ownedObject{"VIP", c.VIPs[i].Name, c.VIPs[i].Owner, diag.Element("vips", i)})
+	}
 	for i := range c.Certificates {
 		visit(ownedObject{"certificate", c.Certificates[i].Name, c.Certificates[i].Owner, diag.Element("certificates", i)})
 	}
@@ -157,10 +160,15 @@ func Conflicts(c Config, owner string, part Config) (errs diag.FieldErrors) {
 			add(o.path+".owner", "is %s, but the document is applied for %s: apply this %s with --owner %[1]s, or remove the key", o.owner, OwnerName(owner), o.kind)
 		}
 	})
+	for i, o := range part.Owners {
+		if k := part.KubernetesOf(o.Name); k != nil {
+			add(diag.Element("owners", i)+".name", "is the owner of the Services of Kubernetes cluster %s: choose another name", k.Name)
+		}
+	}
 	if len(c.Owners) == 0 {
 		return errs
 	}
-	listeners, grants, told := part.Index(), objects.IndexesByName(part.Owners), map[string]bool{}
+	listeners, grants, told := part.Index(), objects.IndexesByName(part.withKubernetesGrants()), map[string]bool{}
 	c.eachOwned(func(o ownedObject) {
 		_, granted := grants[o.owner]
 		switch path, taken := paths[[2]string{o.kind, o.name}]; {
@@ -169,6 +177,10 @@ func Conflicts(c Config, owner string, part Config) (errs diag.FieldErrors) {
 			add(path+".name", "%s %s belongs to %s, so %s cannot have one of this name: choose another name", o.kind, diag.Quote(o.name), OwnerName(o.owner), OwnerName(owner))
 		case owner == Platform && !granted && !told[o.owner]:
 			told[o.owner] = true
+			if k := c.KubernetesOf(o.owner); k != nil {
+				add("kubernetes", "lacks %s, whose Services still have addresses: delete these Services first, or if the cluster is gone, apply an empty document with --owner %s --allow-empty", k.Name, o.owner)
+				return
+			}
 			add("owners", "lacks %s, which still has %s %s: keep its grant, or first remove its objects by applying an empty document with --owner %[1]s --allow-empty", o.owner, o.kind, diag.Quote(o.name))
 		}
 	})
@@ -200,7 +212,7 @@ func Conflicts(c Config, owner string, part Config) (errs diag.FieldErrors) {
 }
 
 // objectPath splits the path of a field into its object's list and index, those of a route or a certificate in it, and the rest.
-var objectPath = regexp.MustCompile(`^(certificates|listeners|pools)\[(\d+)\](?:\.(routes|tls\.certificates)\[(\d+)\])?(.*)$`)
+var objectPath = regexp.MustCompile(`^(vips|certificates|listeners|pools)\[(\d+)\](?:\.(routes|tls\.certificates)\[(\d+)\])?(.*)$`)
 
 // InPart changes errors of c, which is the result of With, into errors of part. Those of another owner's object name it.
 func (c Config) InPart(owner string, part Config, errs diag.FieldErrors) diag.FieldErrors {

@@ -86,6 +86,8 @@ type Pool struct {
 	// ServersByDNS adds servers by DNS discovery. Unlike servers_from, it takes several names, each with its own weight,
 	// limit and backup setting.
 	ServersByDNS []DNSServers `json:"servers_by_dns" max:"100"`
+	// Services adds the servers of Kubernetes Services: their node ports, or their pods.
+	Services []ServiceServers `json:"services" max:"16"`
 	// Resolvers sets the DNS servers that resolve the host names of servers. Default: each node's system resolver.
 	Resolvers *Resolvers `json:"resolvers" null:"write {} for the defaults, or remove it, which means the same"`
 }
@@ -327,6 +329,7 @@ func (p Pool) check(c *Checker, path string) {
 	p.checkServers(c, path+".servers")
 	p.checkSockets(c, path)
 	p.checkDiscovery(c, path)
+	p.checkServices(c, path)
 	if p.HealthCheck != nil {
 		p.HealthCheck.check(c, path+".health_check")
 		p.HealthCheck.checkPassword(c, path+".health_check", poolCheckPurpose(p.Name))

@@ -136,7 +136,7 @@ func (e Endpoint) AddrPort() netip.AddrPort {
 // port, and is returned whole.
 func (e Endpoint) Split() (host string, port uint16) {
 	i := strings.LastIndexByte(string(e), ':')
-	if i < 0 || e[0] == '/' || strings.HasPrefix(string(e), rowsPrefix) || e.Socket() != "" { // see ServersFrom.where
+	if i < 0 || e[0] == '/' || strings.HasPrefix(string(e), rowsPrefix) || strings.HasPrefix(string(e), servicePrefix) || e.Socket() != "" { // see ServersFrom.where
 		return string(e), 0
 	}
 	n, err := strconv.ParseUint(string(e[i+1:]), 10, 16)

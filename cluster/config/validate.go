@@ -63,7 +63,7 @@ func (c *Checker) Changed(one Config) {
 	relations{c, one}.forwarding()
 }
 
-// Network checks the VIPs, the neighbors and the grants.
+// Network checks the VIPs, the neighbors, the grants and the Kubernetes clusters.
 func (c *Checker) Network(cfg Config) {
 	c.withCredentials(Config{VIPs: cfg.VIPs}, func(cfg Config) {
 		c.section("vips", cfg)
@@ -72,6 +72,8 @@ func (c *Checker) Network(cfg Config) {
 	c.section("neighbors", cfg)
 	checkNeighbors(c, cfg.Neighbors)
 	c.section("owners", cfg)
+	c.section("kubernetes", cfg)
+	checkKubernetes(c, cfg)
 }
 
 // objects checks each certificate, pool and listener by itself.

@@ -21,6 +21,8 @@ const (
 // VIP is a virtual IP: a service address that the nodes share, with IPv4, IPv6 or both.
 type VIP struct {
 	Name string `json:"name" required:"true" format:"name"` // the name by which listeners and commands refer to the VIP
+	// Owner is set for the VIP of a Kubernetes Service, as `pharos get` shows it. Documents leave it out.
+	Owner string `json:"owner" ref:"owners"`
 	// Addresses are the IP addresses of the VIP. Each may belong to only one VIP. In ARP mode, one node holds all of them,
 	// each on the interface of its subnet: for example, the addresses on both sides of a gateway.
 	Addresses []netip.Addr `json:"addresses" required:"true" least:"have at least one address"`

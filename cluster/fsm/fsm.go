@@ -34,6 +34,8 @@ type State struct {
 	APITokens APITokens `json:"api_tokens,omitempty"`
 	// Follow is how the leader follows the registry's database; nil: it does not.
 	Follow *Follow `json:"follow,omitempty"`
+	// Kubernetes says how the leader follows each Kubernetes cluster, by its name.
+	Kubernetes map[string]KubernetesStatus `json:"kubernetes,omitempty"`
 	// Trust has the certificates that the cluster accepts; nil: all that its CA has signed.
 	Trust *Trust `json:"trust,omitempty"`
 	Rekey Rekey  `json:"rekey,omitzero"`
@@ -60,6 +62,8 @@ type Desired struct {
 	OwnerTrials map[string]*Trial `json:"owner_trials,omitempty"`
 	// Rows has the servers that the registry's database has for pools, by config.Pool.Source.
 	Rows map[string]Rows `json:"rows,omitempty"`
+	// Endpoints has the servers of Kubernetes Services, by config.ServiceServers.Source. A Service that was never read has no entry.
+	Endpoints map[string]Endpoints `json:"endpoints,omitempty"`
 	// Granted says since when each owner has its grant. What was recorded or sealed for that name before is another team's.
 	Granted map[string]time.Time `json:"granted,omitempty"`
 	// Denied has the clients whose packets all nodes drop, by network.
@@ -86,33 +90,34 @@ type Token struct {
 // Command is one entry of the log. Exactly one of the pointers is set. At is
 // the leader's clock when it accepted the command.
 type Command struct {
-	At             time.Time       `json:"at"`
-	By             string          `json:"by,omitempty"`   // name of the caller, for the audit log
-	Note           *Note           `json:"note,omitempty"` // for the history; nil: nobody asked for one
-	ApplyConfig    *ApplyConfig    `json:"apply_config,omitempty"`
-	CreateToken    *CreateToken    `json:"create_token,omitempty"`
-	UseToken       *UseToken       `json:"use_token,omitempty"`
-	PutMember      *PutMember      `json:"put_member,omitempty"`
-	RemoveMember   *RemoveMember   `json:"remove_member,omitempty"`
-	OperateServers *OperateServers `json:"operate_servers,omitempty"`
-	PutKeys        *PutKeys        `json:"put_keys,omitempty"`
-	BeginDrill     *BeginDrill     `json:"begin_drill,omitempty"`
-	EndDrill       *EndDrill       `json:"end_drill,omitempty"`
-	RevokeOperator *RevokeOperator `json:"revoke_operator,omitempty"`
-	ChangeConfig   *ChangeConfig   `json:"change_config,omitempty"`
-	BeginTrial     *BeginTrial     `json:"begin_trial,omitempty"`
-	EndTrial       *EndTrial       `json:"end_trial,omitempty"`
-	BeginRotation  *BeginRotation  `json:"begin_rotation,omitempty"`
-	StepRotation   *StepRotation   `json:"step_rotation,omitempty"`
-	Reseal         *Reseal         `json:"reseal,omitempty"`
-	ChangeAPIToken *ChangeAPIToken `json:"change_api_token,omitempty"`
-	PutACME        *PutACME        `json:"put_acme,omitempty"`
-	FollowRows     *FollowRows     `json:"follow_rows,omitempty"`
-	AcceptRows     *AcceptRows     `json:"accept_rows,omitempty"`
-	Deny           *Deny           `json:"deny,omitempty"`
-	Allow          *Allow          `json:"allow,omitempty"`
-	Activate       *Activate       `json:"activate,omitempty"`
-	Enroll         *Enroll         `json:"enroll,omitempty"`
+	At               time.Time         `json:"at"`
+	By               string            `json:"by,omitempty"`   // name of the caller, for the audit log
+	Note             *Note             `json:"note,omitempty"` // for the history; nil: nobody asked for one
+	ApplyConfig      *ApplyConfig      `json:"apply_config,omitempty"`
+	CreateToken      *CreateToken      `json:"create_token,omitempty"`
+	UseToken         *UseToken         `json:"use_token,omitempty"`
+	PutMember        *PutMember        `json:"put_member,omitempty"`
+	RemoveMember     *RemoveMember     `json:"remove_member,omitempty"`
+	OperateServers   *OperateServers   `json:"operate_servers,omitempty"`
+	PutKeys          *PutKeys          `json:"put_keys,omitempty"`
+	BeginDrill       *BeginDrill       `json:"begin_drill,omitempty"`
+	EndDrill         *EndDrill         `json:"end_drill,omitempty"`
+	RevokeOperator   *RevokeOperator   `json:"revoke_operator,omitempty"`
+	ChangeConfig     *ChangeConfig     `json:"change_config,omitempty"`
+	BeginTrial       *BeginTrial       `json:"begin_trial,omitempty"`
+	EndTrial         *EndTrial         `json:"end_trial,omitempty"`
+	BeginRotation    *BeginRotation    `json:"begin_rotation,omitempty"`
+	StepRotation     *StepRotation     `json:"step_rotation,omitempty"`
+	Reseal           *Reseal           `json:"reseal,omitempty"`
+	ChangeAPIToken   *ChangeAPIToken   `json:"change_api_token,omitempty"`
+	PutACME          *PutACME          `json:"put_acme,omitempty"`
+	FollowRows       *FollowRows       `json:"follow_rows,omitempty"`
+	AcceptRows       *AcceptRows       `json:"accept_rows,omitempty"`
+	Deny             *Deny             `json:"deny,omitempty"`
+	Allow            *Allow            `json:"allow,omitempty"`
+	Activate         *Activate         `json:"activate,omitempty"`
+	FollowKubernetes *FollowKubernetes `json:"follow_kubernetes,omitempty"`
+	Enroll           *Enroll           `json:"enroll,omitempty"`
 
 	// OrderOfServers says that a configuration makes a new version even if only the order of its
 	// servers is new. Older builds make none then, and a replay of their entries must not make one

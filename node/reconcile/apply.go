@@ -83,6 +83,7 @@ func withStateOf(running, newer fsm.Desired) fsm.Desired {
 	}
 	maps.Copy(servers, newer.Servers)
 	running.Servers, running.Keys, running.ACME, running.Denied = servers, newer.Keys, newer.ACME, newer.Denied
+	running.Endpoints = fsm.MergedEndpoints(running.Endpoints, newer.Endpoints)
 	running.Rows = maps.Clone(running.Rows) // the newer configuration may have no use for some of them
 	for source, rows := range newer.Rows {
 		if running.Rows == nil {

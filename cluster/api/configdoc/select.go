@@ -15,7 +15,7 @@ import (
 func Kinds() []string {
 	return []string{
 		diff.KindVIP, diff.KindNeighbor, diff.KindCertificate, diff.KindListener, diff.KindRoute,
-		diff.KindPool, diff.KindServer, diff.KindOwner, diff.KindSteering, diff.KindHistory, diff.KindRegistry, diff.KindAccessLog, diff.KindTracing,
+		diff.KindPool, diff.KindServer, diff.KindOwner, diff.KindKubernetes, diff.KindSteering, diff.KindHistory, diff.KindRegistry, diff.KindAccessLog, diff.KindTracing,
 	}
 }
 
@@ -62,6 +62,8 @@ func Select(cfg config.Config, kind, name string) (kindFound string, selected co
 		}
 	case diff.KindOwner:
 		selected.Owners, names = pick(cfg.Owners, name, func(o config.Owner) string { return o.Name })
+	case diff.KindKubernetes:
+		selected.Kubernetes, names = pick(cfg.Kubernetes, name, func(k config.Kubernetes) string { return k.Name })
 	case diff.KindSteering:
 		steering := cfg.EffectiveSteering()
 		selected.Steering, names = &steering, []string{config.SteeringName}

@@ -132,6 +132,19 @@ func (s *Service) apply(ctx context.Context, request *pharosv1.ApplyRequest, pre
 	return response, nil
 }
 
+// ApplyPart replaces the objects of a controller's owner, unless they have changed since version base. It returns gRPC
+// statuses as errors.
+func (s *Service) ApplyPart(ctx context.Context, owner string, base uint64, part config.Config, comment string) error {
+	request := &pharosv1.ApplyRequest{Owner: owner, Base: &base}
+	defer s.Rotator.LockSealing()()
+	defer s.turn.take(ctx, s.Leader.LeaderWait)()
+	result, err := s.Leader.Replace(ctx, leader.Replacement{
+		Command: fsm.Command{By: s.Identity.Name(), Note: &fsm.Note{Owner: owner, Comment: comment}}, Part: part,
+		Compose: func(now fsm.State) (config.Config, error) { return s.Preparer.Compose(ctx, now, request, part) },
+	})
+	return cmp.Or(err, apierr.Refused(result.Err()))
+}
+
 // turn lets the changes of owners through this node follow each other. Each is composed for one version, so of many at
 // once, all but one would have to start again.
 type turn struct {

@@ -27,6 +27,14 @@ func CheckOwner(cfg config.Config, owner string) error {
 	return status.Errorf(codes.NotFound, "there is no owner %s: the platform's document must list it in owners first", diag.Quote(owner))
 }
 
+// checkNotKubernetes refuses a change of the objects of Services, which the controller would undo.
+func checkNotKubernetes(cfg config.Config, owner string) error {
+	if k := cfg.KubernetesOf(owner); k != nil {
+		return status.Errorf(codes.InvalidArgument, "the objects of owner %s follow the Services of Kubernetes cluster %s: change the Service instead", owner, k.Name)
+	}
+	return nil
+}
+
 // Compose returns the valid configuration that a state has after a request. part is the result of Requested or Edited.
 // It returns gRPC statuses as errors.
 func (p *Preparer) Compose(ctx context.Context, state fsm.State, request *pharosv1.ApplyRequest, part config.Config) (config.Config, error) {

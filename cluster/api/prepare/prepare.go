@@ -3,6 +3,7 @@
 package prepare
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -57,6 +58,9 @@ func (p *Preparer) Requested(ctx context.Context, request *pharosv1.ApplyRequest
 		return config.Config{}, err
 	}
 	if request.OfVersion != nil {
+		if err := checkNotKubernetes(p.Cluster.State().Snapshot.Config, owner); err != nil {
+			return config.Config{}, err
+		}
 		if len(request.GetDocument()) > 0 {
 			return config.Config{}, status.Error(codes.InvalidArgument, "a request can have a document or a version, but not both")
 		}
@@ -74,10 +78,12 @@ func (p *Preparer) Requested(ctx context.Context, request *pharosv1.ApplyRequest
 	part, err := p.parse(ctx, owner, request.GetFile(), request.GetDocument())
 	present := p.Cluster.State().Snapshot.Config
 	switch {
+	case err == nil && part.HasObjects() && present.KubernetesOf(owner) != nil:
+		err = checkNotKubernetes(present, owner)
 	case err != nil, request.GetAllowEmpty():
 	case !part.HasObjects():
 		err = status.Error(codes.InvalidArgument, configdoc.EmptyMessage(request.GetFile()))
-	case owner == config.Platform && len(present.Owners) > 0 && len(present.VIPs) > 0 && len(part.VIPs)+len(part.Owners) == 0:
+	case owner == config.Platform && len(present.Owners) > 0 && len(present.VIPs) > 0 && len(part.VIPs)+len(part.Owners)+len(part.Kubernetes) == 0:
 		err = status.Error(codes.InvalidArgument, "the document looks like an owner's, and would remove all VIPs and grants; nothing was changed: add --owner, or --allow-empty to remove them")
 	}
 	return part, err
@@ -147,6 +153,9 @@ func (p *Preparer) storable(ctx context.Context, owner, file string, cfg, presen
 // Edited returns an owner's part of a configuration after an edit, and the size of its document. It returns gRPC statuses as errors.
 func (p *Preparer) Edited(ctx context.Context, whole config.Config, owner string, edit editor.Edit) (config.Config, int, error) {
 	if err := CheckOwner(whole, owner); err != nil {
+		return config.Config{}, 0, err
+	}
+	if err := checkNotKubernetes(whole, cmp.Or(owner, editor.OwnerAt(whole, edit.Path))); err != nil {
 		return config.Config{}, 0, err
 	}
 	if other := editor.OwnerAt(whole, edit.Path); owner == config.Platform && other != owner {

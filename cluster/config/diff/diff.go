@@ -24,6 +24,7 @@ const (
 	KindPool        = "pool"
 	KindServer      = "server"
 	KindOwner       = "owner"
+	KindKubernetes  = "kubernetes"
 	KindSteering    = "steering"
 	KindHistory     = "history"
 	KindRegistry    = "registry"
@@ -48,7 +49,7 @@ type Change struct {
 }
 
 // Changes returns the changes from one valid configuration to another. They are sorted by kind, in
-// the order vip, neighbor, certificate, listener, route, pool, server, owner, steering, history, registry,
+// the order vip, neighbor, certificate, listener, route, pool, server, owner, kubernetes, steering, history, registry,
 // access_log, tracing, and then by name. Objects are identified by their names, so a new name gives a removal and an addition.
 // The order of objects in the document makes no difference, except for routes, and for those
 // servers whose order decides where traffic goes.
@@ -63,7 +64,7 @@ func changes(from, to config.Config, servers map[string]string) []Change {
 	from, to = withoutEqualChildren(from, to)
 	before, after := objectsOf(withMaskedCredentials(from)), objectsOf(withMaskedCredentials(to))
 	var all [][]Change
-	for _, kind := range []string{KindVIP, KindNeighbor, KindCertificate, KindListener, KindRoute, KindPool, KindServer, KindOwner, KindSteering, KindHistory, KindRegistry, KindAccessLog, KindTracing} {
+	for _, kind := range []string{KindVIP, KindNeighbor, KindCertificate, KindListener, KindRoute, KindPool, KindServer, KindOwner, KindKubernetes, KindSteering, KindHistory, KindRegistry, KindAccessLog, KindTracing} {
 		changes := diffKind(kind, before[kind], after[kind])
 		switch kind {
 		case KindListener:
@@ -159,6 +160,9 @@ func objectsOf(c config.Config) map[string][]object {
 	}
 	for _, o := range c.Owners {
 		add(KindOwner, o.Name, o)
+	}
+	for _, k := range c.Kubernetes {
+		add(KindKubernetes, k.Name, k)
 	}
 	add(KindSteering, config.SteeringName, c.EffectiveSteering())
 	add(KindHistory, config.HistoryName, c.EffectiveHistory())

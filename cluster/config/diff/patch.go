@@ -23,6 +23,7 @@ type Patch struct {
 	Listeners    []Run `json:"listeners,omitempty"`
 	Pools        []Run `json:"pools,omitempty"`
 	Owners       []Run `json:"owners,omitempty"`
+	Kubernetes   []Run `json:"kubernetes,omitempty"`
 	// These have the runs of the children of large listeners and pools, by the object's name. In Objects, such an
 	// object has only its new children: see NewFinePatch.
 	Routes  map[string][]Run `json:"routes,omitempty"`
@@ -45,6 +46,7 @@ func NewPatch(c config.Config, to config.Config) Patch {
 	p.Listeners, p.Objects.Listeners = runsOf(c.Listeners, to.Listeners)
 	p.Pools, p.Objects.Pools = runsOf(c.Pools, to.Pools)
 	p.Owners, p.Objects.Owners = runsOf(c.Owners, to.Owners)
+	p.Kubernetes, p.Objects.Kubernetes = runsOf(c.Kubernetes, to.Kubernetes)
 	return p
 }
 
@@ -60,6 +62,7 @@ func (p Patch) Apply(c config.Config) (config.Config, error) {
 		patch(&c.VIPs, p.VIPs, p.Objects.VIPs), patch(&c.Neighbors, p.Neighbors, p.Objects.Neighbors),
 		patch(&c.Certificates, p.Certificates, p.Objects.Certificates), patch(&c.Listeners, p.Listeners, p.Objects.Listeners),
 		patch(&c.Pools, p.Pools, p.Objects.Pools), patch(&c.Owners, p.Owners, p.Objects.Owners),
+		patch(&c.Kubernetes, p.Kubernetes, p.Objects.Kubernetes),
 	)
 }
 

@@ -61,6 +61,7 @@ var messages = map[string]func(string) string{
 	"otlp":             notOTLP, // the text may have a password
 	"server_address":   NotServerAddress,
 	"table":            notTable,
+	"service":          notKubernetesService,
 }
 
 // reasons has the formats whose checks return only a reason, which follows the quoted text.

@@ -37,6 +37,16 @@ func CheckName(name string) error {
 	return nil
 }
 
+var kubernetesService = LazyRegexp(`^[a-z0-9][a-z0-9-]{0,62}/[a-z0-9][a-z0-9-]{0,62}$`)
+
+// notKubernetesService says why a text does not name a Service, or returns "".
+func notKubernetesService(s string) string {
+	if kubernetesService().MatchString(s) {
+		return ""
+	}
+	return "is " + diag.Quote(s) + ", must be NAMESPACE/NAME, such as default/web"
+}
+
 // tableName matches the name of a table as SQL has it, with its schema or without.
 var tableName = LazyRegexp(`^(?:(?:[\pL_][\pL\pN_$]*|"[\pL\pN_$ -]+")\.)?(?:[\pL_][\pL\pN_$]*|"[\pL\pN_$ -]+")$`)
 

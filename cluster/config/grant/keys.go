@@ -146,6 +146,7 @@ var closed = map[string]string{
 	"FastCGI.local_root":           "it reads directories on the nodes: remove it",
 	"FastCGI.real_path":            "it reads directories on the nodes: remove it",
 	"HealthCheck.command":          "it runs a program on the nodes: use another kind of check, such as http or dialogue",
+	"Pool.services":                "it reaches the Services of all namespaces: list the servers, or use dns",
 	"ServersFrom.file":             "it reads a file on the nodes: list the servers, or use dns",
 	"ServersFrom.rows":             "it reads the platform's database: list the servers, or use dns",
 	"ServersFrom.table":            "it reads the platform's database: list the servers, or use dns",

@@ -290,8 +290,11 @@ func (c *Checker) prefix(path string, p netip.Prefix) {
 // reference checks that a field names an existing element of a list.
 func (c *Checker) reference(path, name, list string) {
 	kind := strings.TrimSuffix(list, "s")
-	if kind == "vip" {
+	switch list {
+	case "vips":
 		kind = "VIP"
+	case "kubernetes":
+		kind = "Kubernetes cluster"
 	}
 	known := c.Known[list]
 	if _, ok := known[name]; ok || c.Incomplete[list] {
