@@ -31,8 +31,8 @@ func TestTheManualsConfigurationsAreValid(t *testing.T) {
 		topic := page.Topic
 		text, _, _ := pharos(t, "", "docs", topic)
 		for _, m := range yamlExample.FindAllStringSubmatch(text, -1) {
-			if topic == "node-file" || topic == "reference" || strings.HasPrefix(m[1], "- ") {
-				continue // a node file, parts of a document, and a playbook of Ansible
+			if topic == "node-file" || topic == "reference" || strings.HasPrefix(m[1], "- ") || strings.HasPrefix(m[1], "apiVersion:") {
+				continue // a node file, parts of a document, a playbook of Ansible, and the files of Kubernetes
 			}
 			document := shortPEM.ReplaceAllStringFunc(m[1], func(block string) string {
 				part := shortPEM.FindStringSubmatch(block)
