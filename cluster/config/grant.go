@@ -35,11 +35,12 @@ func (o *Owner) Certifies(chain string) bool {
 
 // Reaches returns a function that reports whether the nodes may connect to an address for an owner, which need not exist.
 func (c Config) Reaches(owner string) func(netip.Addr) bool {
-	networks, vips := cmp.Or(c.Grant(owner), &Owner{}).Networks, sync.OnceValue(c.vipAddresses)
+	networks, vips := cmp.Or(c.Grant(owner), &Owner{}).Networks, sync.OnceValue(c.VIPAddresses)
 	return func(a netip.Addr) bool { return grant.Reaches(networks, a, vips()[a]) }
 }
 
-func (c Config) vipAddresses() map[netip.Addr]bool {
+// VIPAddresses returns the set of the addresses of all VIPs.
+func (c Config) VIPAddresses() map[netip.Addr]bool {
 	all := make(map[netip.Addr]bool, len(c.VIPs))
 	for i := range c.VIPs {
 		for _, a := range c.VIPs[i].Addresses {
@@ -146,7 +147,7 @@ func (c relations) owners() {
 		changed := c.cfg.changedOwners(*c.Earlier)
 		due = func(owner string) bool { return changed[Platform] || changed[owner] }
 	}
-	g := &confinement{relations: c, hosts: hostsOf(c.cfg.Owners), vips: c.cfg.vipAddresses(), platform: sync.OnceValue(c.cfg.platformValues)}
+	g := &confinement{relations: c, hosts: hostsOf(c.cfg.Owners), vips: c.cfg.VIPAddresses(), platform: sync.OnceValue(c.cfg.platformValues)}
 	g.walker.Visit = g.value
 	if due(Platform) {
 		g.grants()

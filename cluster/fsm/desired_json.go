@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"iter"
 	"reflect"
 	"slices"
@@ -11,22 +12,25 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config"
 )
 
-// DesiredEncoder writes one Desired after the other. The JSON of the servers and the denials takes longer than all the rest,
+// DesiredEncoder writes one Desired after the other. The JSON of the servers, endpoints and denials takes longer than all the rest,
 // so it writes only those that have changed. The zero value is ready for one goroutine.
 type DesiredEncoder struct {
-	servers objectEncoder[Server]
-	denied  objectEncoder[Denial]
+	servers   objectEncoder[Server]
+	endpoints objectEncoder[Endpoints]
+	denied    objectEncoder[Denial]
 }
 
-// These mark the places of the two maps, and the texts are their JSON.
+// These mark the places of the maps, and the texts are their JSON.
 var (
-	noServer = map[string]Server{"": {}}
-	noDenial = map[string]Denial{"": {}}
+	noServer    = map[string]Server{"": {}}
+	noEndpoints = map[string]Endpoints{"": {"": -1}}
+	noDenial    = map[string]Denial{"": {}}
 )
 
 const (
-	noServerText = `{"":{"id":""}}`
-	noDenialText = `{"":{"since":"0001-01-01T00:00:00Z","until":"0001-01-01T00:00:00Z"}}`
+	noServerText    = `{"":{"id":""}}`
+	noEndpointsText = `{"":{"":-1}}`
+	noDenialText    = `{"":{"since":"0001-01-01T00:00:00Z","until":"0001-01-01T00:00:00Z"}}`
 )
 
 // Encode appends the JSON of a Desired to before, and then another text. It is the same JSON as
@@ -34,16 +38,20 @@ const (
 func (e *DesiredEncoder) Encode(before []byte, d Desired, after []byte) ([]byte, error) {
 	cfg := d.Snapshot.Config
 	d.Snapshot.Config = config.Config{}
-	err := e.servers.follow(d.Servers)
-	if err == nil {
-		err = e.denied.follow(d.Denied)
-	}
+	err := errors.Join(
+		e.servers.follow(d.Servers, ChangedKeys(e.servers.values, d.Servers)),
+		e.endpoints.follow(d.Endpoints, changedKeys(e.endpoints.values, d.Endpoints, Endpoints.Is)),
+		e.denied.follow(d.Denied, ChangedKeys(e.denied.values, d.Denied)),
+	)
 	if err != nil {
 		*e = DesiredEncoder{}
 		return nil, err
 	}
 	if len(d.Servers) > 0 {
 		d.Servers = noServer
+	}
+	if len(d.Endpoints) > 0 {
+		d.Endpoints = noEndpoints
 	}
 	if len(d.Denied) > 0 {
 		d.Denied = noDenial
@@ -52,9 +60,12 @@ func (e *DesiredEncoder) Encode(before []byte, d Desired, after []byte) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	texts := append(make([][]byte, 0, len(e.servers.members)+len(e.denied.members)+8), data)
+	texts := append(make([][]byte, 0, len(e.servers.members)+len(e.endpoints.members)+len(e.denied.members)+12), data)
 	if len(d.Servers) > 0 { // Only numbers and the empty configuration come before them.
 		texts = e.servers.replace(texts, bytes.Index(data, []byte(noServerText)), len(noServerText))
+	}
+	if len(d.Endpoints) > 0 { // Only names, times and the mark of the denials come after them.
+		texts = e.endpoints.replace(texts, bytes.LastIndex(texts[len(texts)-1], []byte(noEndpointsText)), len(noEndpointsText))
 	}
 	if len(d.Denied) > 0 { // Only names come after them.
 		texts = e.denied.replace(texts, bytes.LastIndex(texts[len(texts)-1], []byte(noDenialText)), len(noDenialText))
@@ -63,7 +74,7 @@ func (e *DesiredEncoder) Encode(before []byte, d Desired, after []byte) ([]byte,
 }
 
 // objectEncoder keeps the JSON of a map's entries.
-type objectEncoder[V comparable] struct {
+type objectEncoder[V any] struct {
 	values  map[string]V
 	members []objectMember // They are sorted by name, as json.Marshal sorts them.
 }
@@ -85,10 +96,10 @@ func (e *objectEncoder[V]) replace(texts [][]byte, at, length int) [][]byte {
 }
 
 // follow brings the members up to date.
-func (e *objectEncoder[V]) follow(values map[string]V) error {
+func (e *objectEncoder[V]) follow(values map[string]V, changed iter.Seq[string]) error {
 	var added []objectMember
 	removed := false
-	for name := range ChangedKeys(e.values, values) {
+	for name := range changed {
 		m := objectMember{name: name}
 		if value, stays := values[name]; stays {
 			text, err := json.Marshal(value)
@@ -124,6 +135,10 @@ func byMemberName(a, b objectMember) int { return strings.Compare(a.name, b.name
 // ChangedKeys yields the keys that were added, changed or removed between two versions of a map of the state. Such a map is never
 // changed in place, so the same one needs no comparison.
 func ChangedKeys[V comparable](was, is map[string]V) iter.Seq[string] {
+	return changedKeys(was, is, func(a, b V) bool { return a == b })
+}
+
+func changedKeys[V any](was, is map[string]V, same func(a, b V) bool) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if reflect.ValueOf(was).Pointer() == reflect.ValueOf(is).Pointer() {
 			return
@@ -134,7 +149,7 @@ func ChangedKeys[V comparable](was, is map[string]V) iter.Seq[string] {
 			if known {
 				removed--
 			}
-			if (!known || old != value) && !yield(key) {
+			if (!known || !same(old, value)) && !yield(key) {
 				return
 			}
 		}

@@ -17,11 +17,18 @@ func TestAnEncoderFollowsTheServers(t *testing.T) {
 	other := maps.Clone(drained)
 	delete(other, "pool/s0")
 	other["a/<b>"], other["pool/s55x"], other["pool/s7"] = Server{}, Server{ID: "x"}, Server{ID: "7", Weight: new(0)}
+	same := Endpoints{}
+	for name := range servers {
+		same[name] = 1
+	}
 	var e DesiredEncoder
 	for i, all := range []map[string]Server{nil, servers, servers, drained, other, {}, {"z/z": {}}, servers} {
 		d := Desired{Revision: uint64(i), Servers: all, Denied: map[string]Denial{}, Active: map[string]string{"pool": noDenialText}}
 		for k := range 7 * i % 5 * 20 {
 			d.Denied[fmt.Sprintf("10.0.0.%d/32", k*i%97)] = Denial{Why: fmt.Sprint(k % 2)}
+		}
+		if i%4 > 0 {
+			d.Endpoints = map[string]Endpoints{"same": same, "empty": {}, fmt.Sprint(i / 3): {"10.0.0.2:80": i}}
 		}
 		want, err := json.Marshal(d)
 		if err != nil {
@@ -37,8 +44,8 @@ func TestAnEncoderFollowsTheServers(t *testing.T) {
 	}
 	if n := testing.AllocsPerRun(3, func() {
 		servers, drained = drained, servers
-		_, _ = e.Encode(nil, Desired{Servers: servers, Denied: maps.Clone(denied)}, nil)
+		_, _ = e.Encode(nil, Desired{Servers: servers, Denied: maps.Clone(denied), Endpoints: map[string]Endpoints{"same": same}}, nil)
 	}); n > 200 {
-		t.Errorf("%v allocations: unchanged servers or denials are written again", n)
+		t.Errorf("%v allocations: unchanged servers, endpoints or denials are written again", n)
 	}
 }

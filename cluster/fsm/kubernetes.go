@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"maps"
+	"reflect"
 	"slices"
 	"time"
 
@@ -11,6 +12,11 @@ import (
 // Endpoints are the servers of one port of a Kubernetes Service. It has the weight of each, by its address with port: the
 // number of pods behind it, or 1.
 type Endpoints map[string]int
+
+// Is reports whether two are the same one in memory. The state never changes one in place.
+func (e Endpoints) Is(other Endpoints) bool {
+	return reflect.ValueOf(e).Pointer() == reflect.ValueOf(other).Pointer()
+}
 
 // KubernetesStatus says how the leader follows a Kubernetes cluster. It is written only when it changes.
 type KubernetesStatus struct {

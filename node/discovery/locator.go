@@ -30,10 +30,11 @@ type Resolver interface {
 type Locator struct {
 	resolver Resolver // nil: host names have no addresses
 	// Changed means that names may have other addresses than those that the proxy has.
-	Changed bool
-	served  []backend.Config // as they were last located
-	interim Interim
-	save    func(Interim) // keeps interim for the next start
+	Changed  bool
+	served   []backend.Config // as they were last located
+	services servicePools
+	interim  Interim
+	save     func(Interim) // keeps interim for the next start
 
 	postponed  bool               // a state waits for answers: see Prefetch
 	prefetched []resolve.Question // its questions that the running configuration does not have
@@ -89,9 +90,10 @@ func (l *Locator) Locate(pc proxy.Config, d fsm.Desired, running *fsm.Desired) p
 		old = l.questions(running.Snapshot.Config.Pools)
 	}
 	questions := slices.Concat(l.questions(c.Pools), old, l.prefetched, QuestionsOf(config.Config{Pools: l.Wanted}))
-	l.bridge(d, running)
+	waiting := unread(d)
+	l.bridge(d, waiting, running)
 	all := len(questions)
-	questions = slices.DeleteFunc(questions, ofRows)
+	questions = slices.DeleteFunc(questions, replicated)
 	l.resolver.Follow(questions)
 	if all == 0 {
 		l.served = pc.Pools
@@ -109,7 +111,8 @@ func (l *Locator) Locate(pc proxy.Config, d fsm.Desired, running *fsm.Desired) p
 		default:
 		}
 	}
-	pc = l.interim.fill(Locate(pc, c, SourcesOf(l.resolver, d.Rows, nil)), d)
+	pc.Pools = l.services.locate(pc.Pools, d, SourcesOf(l.resolver, d, nil))
+	pc = l.interim.fill(pc, d, waiting)
 	l.serve(pc.Pools)
 	return pc
 }
@@ -122,7 +125,7 @@ func (l *Locator) serve(pools []backend.Config) {
 		before[l.served[i].Name] = l.served[i].Servers
 	}
 	for i := range pools {
-		if was := before[pools[i].Name]; slices.Equal(was, pools[i].Servers) {
+		if was, is := before[pools[i].Name], pools[i].Servers; len(was) == len(is) && (len(is) == 0 || &was[0] == &is[0] || slices.Equal(was, is)) {
 			pools[i].Servers = was
 		}
 	}
@@ -133,8 +136,8 @@ func (l *Locator) serve(pools []backend.Config) {
 // So a process that takes over can check them before it has clients. pc is the translation of d.
 func WithKnown(pc proxy.Config, d fsm.Desired, names Resolver, i Interim) proxy.Config {
 	c := d.Snapshot.Config
-	names.Follow(slices.DeleteFunc(QuestionsOf(c), ofRows))
-	return i.fill(Locate(pc, c, SourcesOf(names, d.Rows, nil)), d)
+	names.Follow(slices.DeleteFunc(QuestionsOf(c), replicated))
+	return i.fill(Locate(pc, c, SourcesOf(names, d, nil)), d, unread(d))
 }
 
 // Prefetch starts to resolve the new host names of a state that is postponed until EndPrefetch. It returns how long the
@@ -143,12 +146,12 @@ func (l *Locator) Prefetch(desired, current fsm.Desired) time.Duration {
 	if l.resolver == nil {
 		return 0
 	}
-	running := slices.DeleteFunc(l.questions(current.Snapshot.Config.Pools), ofRows)
+	running := slices.DeleteFunc(l.questions(current.Snapshot.Config.Pools), replicated)
 	asked := make(map[resolve.Question]bool, len(running))
 	for _, q := range running {
 		asked[q] = true
 	}
-	fresh := slices.DeleteFunc(l.questions(desired.Snapshot.Config.Pools), func(q resolve.Question) bool { return asked[q] || ofRows(q) })
+	fresh := slices.DeleteFunc(l.questions(desired.Snapshot.Config.Pools), func(q resolve.Question) bool { return asked[q] || replicated(q) })
 	if l.prefetched, l.postponed = fresh, true; len(fresh) == 0 {
 		return 0
 	}

@@ -26,6 +26,9 @@ type confined struct {
 
 func (c confined) Result(q resolve.Question) resolve.Result {
 	result := c.source.Result(q)
+	if q.Type == resolve.Service {
+		return result // Only the owner of a Kubernetes cluster has these, and their source confines them.
+	}
 	outside := func(r resolve.Record) bool { return !c.reaches(r.Address.Unmap()) }
 	if i := slices.IndexFunc(result.Records, outside); i >= 0 {
 		result.Failure = fmt.Sprintf("%s is not used, since it is outside the networks of owner %s: correct the address, or ask the platform to grant it", result.Records[i].Address, c.owner)

@@ -15,7 +15,7 @@ import (
 
 func serversWith(t *testing.T, d fsm.Desired) (all []string) {
 	t.Helper()
-	source := SourcesOf(nodetest.SourceFunc(func(resolve.Question) resolve.Result { t.Error("a resolver is asked"); return resolve.Result{} }), d.Rows, nil)
+	source := SourcesOf(nodetest.SourceFunc(func(resolve.Question) resolve.Result { t.Error("a resolver is asked"); return resolve.Result{} }), d, nil)
 	pc, err := plan.Translate(d, nodetest.PlainSecrets{})
 	if err != nil {
 		t.Fatal(err)

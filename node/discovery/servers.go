@@ -18,27 +18,42 @@ import (
 // place of a server without one. It was made from c. It does not change the pools of pc.
 func Locate(pc proxy.Config, c config.Config, source Source) proxy.Config {
 	pc.Pools = slices.Clone(pc.Pools)
-	for i, p := range pc.Pools {
-		if !slices.ContainsFunc(p.Servers, func(s backend.Server) bool { return !s.Address.IsValid() }) &&
-			!slices.ContainsFunc(c.Pools[i].Servers, func(s config.Server) bool { return s.CheckHost != "" }) {
-			continue
-		}
-		pc.Pools[i].Servers = nil
-		configured, source := c.Pools[i].AllServers(), For(p.Owner, c, source)
-		for j, s := range p.Servers {
-			if questions := CheckQuestions(c.Pools[i], configured[j]); len(questions) > 0 {
-				if s.CheckAddress = FirstAddress(questions, source); !s.CheckAddress.IsValid() {
-					continue // Its own address would be checked instead, where another service may answer.
-				}
-			}
-			if s.Address.IsValid() {
-				pc.Pools[i].Servers = append(pc.Pools[i].Servers, s)
-			} else {
-				pc.Pools[i].Servers = append(pc.Pools[i].Servers, at(s, recordsFor(c.Pools[i], configured[j], source))...)
-			}
-		}
+	for i := range pc.Pools {
+		pc.Pools[i].Servers = serversOf(&pc.Pools[i], &c, i, source)
 	}
 	return pc
+}
+
+// serversOf does the work of Locate for p, which was made from pool i of c.
+func serversOf(p *backend.Config, c *config.Config, i int, source Source) (all []backend.Server) {
+	pool := &c.Pools[i]
+	if !slices.ContainsFunc(p.Servers, func(s backend.Server) bool { return !s.Address.IsValid() }) &&
+		!slices.ContainsFunc(pool.Servers, func(s config.Server) bool { return s.CheckHost != "" }) {
+		return p.Servers
+	}
+	configured, source := pool.AllServers(), For(p.Owner, *c, source)
+	var shares []float64 // of each server, if the pool has Services
+	for j, s := range p.Servers {
+		if questions := CheckQuestions(*pool, configured[j]); len(questions) > 0 {
+			if s.CheckAddress = FirstAddress(questions, source); !s.CheckAddress.IsValid() {
+				continue // Its own address would be checked instead, where another service may answer.
+			}
+		}
+		switch {
+		case s.Address.IsValid():
+			all = append(all, s)
+		case ServiceOf(*pool, s.Name) != nil:
+			servers, theirs := endpointsAt(s, recordsFor(*pool, configured[j], source))
+			all, shares = append(all, servers...), append(shares, theirs...)
+		default:
+			all = append(all, at(s, recordsFor(*pool, configured[j], source))...)
+		}
+		for len(pool.Services) > 0 && len(shares) < len(all) {
+			shares = append(shares, float64(all[len(shares)].Weight))
+		}
+	}
+	weigh(all, shares)
+	return all
 }
 
 // FirstAddress returns the lowest address of a name, which is IPv4 if it has both families. So it does not change when a

@@ -1,5 +1,5 @@
-// Package discovery finds the servers that a configuration does not list by address: by DNS, in files, and in the
-// PostgreSQL registry. Each of these is a Source.
+// Package discovery finds the servers that a configuration does not list by address: by DNS, in files, in the
+// PostgreSQL registry, and in Kubernetes. Each of these is a Source.
 package discovery
 
 import (
@@ -19,9 +19,15 @@ type Source interface {
 }
 
 // SourcesOf returns a Source for all types of questions. Each node asks DNS and reads files itself, through local. The
-// registry's rows come from the cluster's state. follow, which may be nil, says how old they are.
-func SourcesOf(local Source, rows map[string]fsm.Rows, follow *fsm.Follow) Source {
-	return byType{resolve.Host: local, resolve.SRV: local, resolve.File: local, resolve.Rows: rowSource{rows, follow}}
+// registry's rows and the endpoints of Services come from d. newest, which may be nil, says how old they are.
+func SourcesOf(local Source, d fsm.Desired, newest *fsm.State) Source {
+	if newest == nil {
+		newest = &fsm.State{}
+	}
+	return byType{
+		resolve.Host: local, resolve.SRV: local, resolve.File: local,
+		resolve.Rows: rowSource{d.Rows, newest.Follow}, resolve.Service: newServiceSource(d, newest.Kubernetes),
+	}
 }
 
 // byType passes each question to the source of its type.
@@ -29,8 +35,8 @@ type byType map[resolve.Type]Source
 
 func (s byType) Result(q resolve.Question) resolve.Result { return s[q.Type].Result(q) }
 
-// ofRows reports whether the cluster's state has the answer, so that the node's resolver is not asked.
-func ofRows(q resolve.Question) bool { return q.Type == resolve.Rows }
+// replicated reports whether the cluster's state has the answer, so that the node's resolver is not asked.
+func replicated(q resolve.Question) bool { return q.Type == resolve.Rows || q.Type == resolve.Service }
 
 // QuestionsOf returns what must be asked for the servers of a configuration.
 func QuestionsOf(c config.Config) []resolve.Question {
@@ -48,6 +54,9 @@ func QuestionsOf(c config.Config) []resolve.Question {
 func QuestionsFor(p config.Pool, s config.Server) []resolve.Question {
 	if s.Address.Host() == "" {
 		return nil
+	}
+	if service := ServiceOf(p, s.Name); service != nil {
+		return []resolve.Question{{Name: service.Source(), Type: resolve.Service}}
 	}
 	r := p.EffectiveResolvers()
 	if source := p.Source(); source != "" && s.Name == config.Discovered {

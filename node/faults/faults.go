@@ -113,7 +113,7 @@ func (f Handler) order(o injection.FaultOrder) (injection.Break, error) {
 	}
 	b.Addresses = addressesOf(f.Members(), f.Self.Name, o.From)
 	if len(o.Servers) > 0 {
-		b.Backends, err = backendsOf(f.View().Config, discovery.SourcesOf(f.Names, f.View().Desired.Rows, nil), o.Servers, o.Kind == injection.ServerError)
+		b.Backends, err = backendsOf(f.View().Config, discovery.SourcesOf(f.Names, f.View().Desired, nil), o.Servers, o.Kind == injection.ServerError)
 	}
 	return b, err
 }

@@ -202,6 +202,26 @@ func (l Forwarded) servers(p backend.PoolStatus, ending bool) []forward.Server {
 		out = append(out, server)
 	}
 	slices.SortFunc(out, func(a, b forward.Server) int { return strings.Compare(a.Name, b.Name) })
+	if len(l.pool.Services) > 1 {
+		return oneForEachAddress(out)
+	}
+	return out
+}
+
+// oneForEachAddress joins the servers with the same address, for which the kernel has only one entry.
+func oneForEachAddress(servers []forward.Server) (out []forward.Server) {
+	places := make(map[netip.AddrPort]int, len(servers))
+	for _, s := range servers {
+		switch i, seen := places[s.Address]; {
+		case !seen:
+			places[s.Address], out = len(out), append(out, s)
+		case s.State != forward.Serving:
+		case out[i].State == forward.Serving:
+			out[i].Weight += s.Weight
+		default:
+			out[i] = s
+		}
+	}
 	return out
 }
 

@@ -74,8 +74,8 @@ func (r *Reconciler) applyWithoutConfig(ctx context.Context, desired fsm.Desired
 	r.running, r.toSave = &mixed, &mixed
 }
 
-// withStateOf returns the running state with the servers' states, the shared keys and the database's rows of a
-// newer one. It keeps the revision of the running one.
+// withStateOf returns the running state with the servers' states, the shared keys, the database's rows and the
+// endpoints of a newer one. It keeps the revision of the running one.
 func withStateOf(running, newer fsm.Desired) fsm.Desired {
 	servers := maps.Clone(running.Servers)
 	if servers == nil {
@@ -83,7 +83,9 @@ func withStateOf(running, newer fsm.Desired) fsm.Desired {
 	}
 	maps.Copy(servers, newer.Servers)
 	running.Servers, running.Keys, running.ACME, running.Denied = servers, newer.Keys, newer.ACME, newer.Denied
-	running.Endpoints = fsm.MergedEndpoints(running.Endpoints, newer.Endpoints)
+	if len(newer.Endpoints) > 0 {
+		running.Endpoints = fsm.MergedEndpoints(running.Endpoints, newer.Endpoints)
+	}
 	running.Rows = maps.Clone(running.Rows) // the newer configuration may have no use for some of them
 	for source, rows := range newer.Rows {
 		if running.Rows == nil {

@@ -170,6 +170,9 @@ func partOf(d fsm.Desired, owner string) fsm.Desired {
 		if rows, known := d.Rows[p.Source()]; known {
 			part.Rows[p.Source()] = rows
 		}
+		if len(p.Services) > 0 {
+			part.Endpoints = d.Endpoints
+		}
 	}
 	for name, s := range d.Servers {
 		if pool, _, _ := strings.Cut(name, "/"); pools[pool] {
@@ -183,6 +186,7 @@ func partOf(d fsm.Desired, owner string) fsm.Desired {
 func withPart(d fsm.Desired, owner string, part fsm.Desired) fsm.Desired {
 	merged := withStateOf(part, d)
 	d.Snapshot.Config, d.Servers, d.Rows = d.Snapshot.Config.With(owner, part.Snapshot.Config), merged.Servers, merged.Rows
+	d.Endpoints = merged.Endpoints
 	return d
 }
 

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -9,27 +10,29 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/node/discovery"
+	"github.com/pharos-lb/pharos/node/discovery/resolve"
 	"github.com/pharos-lb/pharos/node/plan"
 )
 
 // withNames puts the servers of the configuration in place of those that the proxy has for the
 // addresses of host names.
-func withNames(out *pharosv1.NodeStatusResponse, c config.Config, source discovery.Source) *pharosv1.NodeStatusResponse {
+func withNames(out *pharosv1.NodeStatusResponse, c config.Config, operated map[string]fsm.Server, source discovery.Source) *pharosv1.NodeStatusResponse {
 	of := make(map[string]*pharosv1.PoolStatus, len(out.Pools))
 	for _, p := range out.Pools {
 		of[p.Name] = p
 	}
 	for _, p := range c.Pools {
 		if status := of[p.Name]; status != nil && len(discovery.QuestionsOf(config.Config{Pools: []config.Pool{p}})) > 0 {
-			status.Servers = byName(p, status.Servers, discovery.For(p.Owner, c, source))
+			status.Servers = byName(p, status.Servers, operated, discovery.For(p.Owner, c, source))
 		}
 	}
 	return out
 }
 
 // byName returns the status of each server of a pool, from that of each address.
-func byName(p config.Pool, addresses []*pharosv1.ServerStatus, source discovery.Source) []*pharosv1.ServerStatus {
+func byName(p config.Pool, addresses []*pharosv1.ServerStatus, operated map[string]fsm.Server, source discovery.Source) []*pharosv1.ServerStatus {
 	at := make(map[string][]*pharosv1.ServerStatus, len(p.Servers))
 	for _, a := range addresses {
 		name := plan.ConfiguredName(a.Name)
@@ -47,9 +50,17 @@ func byName(p config.Pool, addresses []*pharosv1.ServerStatus, source discovery.
 		}
 		one := together(at[s.Name])
 		one.Name, one.Address, one.Backup = s.Name, string(s.Address), s.Backup
+		if questions[0].Type == resolve.Service { // Its addresses have weights of another scale.
+			var sum int32
+			for _, a := range at[s.Name] {
+				sum += a.Weight
+			}
+			one.Weight = int32(*cmp.Or(operated[fsm.ServerName(p.Name, s.Name)].Weight, s.Weight))
+			one.EffectiveWeight *= float64(one.Weight) / float64(max(sum, 1))
+		}
 		for _, q := range questions {
 			result := source.Result(q)
-			if len(result.Records) > 0 {
+			if len(result.Records) > 0 && !result.Confirmed.IsZero() {
 				one.Age = durationpb.New(time.Since(result.Confirmed))
 			}
 			one.LookupError = result.Failure

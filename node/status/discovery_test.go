@@ -24,7 +24,7 @@ func TestStatusOfAServerWithAName(t *testing.T) {
 		{Name: "a@10.0.0.1:25", Address: "10.0.0.1:25", State: "UNHEALTHY", Failures: 4, LastReason: "refused", InFlight: 1, Connections: 10},
 		{Name: "a@10.0.0.2:25", Address: "10.0.0.2:25", State: "HEALTHY", Healthy: true, EffectiveWeight: 3, InFlight: 2, Connections: 20},
 		{Name: "b", Address: "10.0.0.9:25", State: "HEALTHY", Healthy: true},
-	}}}}, c, names)
+	}}}}, c, nil, names)
 	all := out.Pools[0].Servers
 	if len(all) != 3 {
 		t.Fatalf("got %v", all)
@@ -65,7 +65,7 @@ func TestAServerIsCheckedAtTheAddressOfAName(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", d)
 	}
 	status := &pharosv1.NodeStatusResponse{Pools: []*pharosv1.PoolStatus{{Name: "db", Servers: []*pharosv1.ServerStatus{{Name: "a", State: "HEALTHY"}}}}}
-	all := withNames(status, c, names).Pools[0].Servers
+	all := withNames(status, c, nil, names).Pools[0].Servers
 	if len(all) != 2 || all[0].State != "HEALTHY" || all[1].State != "UNHEALTHY" || all[1].LastReason != "no address is known for patroni2" {
 		t.Errorf("the status is %v", all)
 	}
@@ -73,7 +73,7 @@ func TestAServerIsCheckedAtTheAddressOfAName(t *testing.T) {
 
 func TestStatusNamesAnAddressOutsideTheOwnersNetworks(t *testing.T) {
 	c := config.Config{Owners: []config.Owner{{Name: "shop"}}, Pools: []config.Pool{{Name: "app", Owner: "shop", Servers: []config.Server{{Name: "a", Address: "app.test:80"}}}}}
-	out := withNames(&pharosv1.NodeStatusResponse{Pools: []*pharosv1.PoolStatus{{Name: "app"}}}, c, nodetest.Book{"app.test": {"10.0.0.1"}})
+	out := withNames(&pharosv1.NodeStatusResponse{Pools: []*pharosv1.PoolStatus{{Name: "app"}}}, c, nil, nodetest.Book{"app.test": {"10.0.0.1"}})
 	if s := out.Pools[0].Servers[0]; s.State != "UNHEALTHY" || !strings.Contains(s.LookupError, "10.0.0.1 is not used, since it is outside the networks of owner shop") {
 		t.Errorf("got %v", s)
 	}

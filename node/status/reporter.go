@@ -69,7 +69,7 @@ func (r *Reporter) Status(context.Context) *pharosv1.NodeStatusResponse {
 	out.OldProcessConnections = int64(older.Connections)
 	out.Certificates = r.certificatesOf(v)
 	withKernelCandidates(out, v.Config)
-	return withNames(out, v.Config, discovery.SourcesOf(r.Names, v.Desired.Rows, r.Store.State().Follow))
+	return withNames(out, v.Config, v.Desired.Servers, discovery.SourcesOf(r.Names, v.Desired, new(r.Store.State())))
 }
 
 // Certificates implements host.Node.

@@ -37,6 +37,8 @@ type Config struct {
 	HeedsRefusals bool
 	// AllBackups spreads the work over all usable backups. Otherwise, the first one gets all of it.
 	AllBackups bool
+	// Lingers lets UDP flows stay with a removed server for as long as it answers them.
+	Lingers bool
 	// Persistence uses a cookie to send an HTTP client to the same server each time,
 	// as long as that server is healthy and not under maintenance. nil turns this
 	// off.
@@ -66,7 +68,7 @@ type Server struct {
 	Name         string
 	Address      netip.AddrPort
 	Host         string // the host name that has this address; TLS and HTTP checks name it if nothing else is configured. Empty: the address
-	Weight       int    // 0 to 256; a server with weight 0 gets no new requests
+	Weight       int    // 0 to 65,535; a server with weight 0 gets no new requests
 	Backup       bool
 	Unchecked    bool       // the pool's check leaves it out, and it counts as healthy
 	CheckPort    uint16     // overrides the port of the pool's check, unless it is 0

@@ -120,6 +120,7 @@ func (u *Updater) predecessor(c *Config) *servedPool {
 func (next *Update) spec(c Config) pool.Spec {
 	spec := pool.Spec{Checked: c.Check != nil, Health: c.Health, FailOpen: !c.FailClosed, AllBackups: c.AllBackups, Balance: c.Balance, Limits: c.Limits, First: next.first[c.Name]}
 	spec.CutBackups, spec.HeedsRefusals = c.Check != nil && c.Check.CutBackups, c.HeedsRefusals
+	spec.Lingers = c.Lingers
 	spec.Servers = make([]pool.ServerSpec, 0, len(c.Servers))
 	for _, server := range c.Servers {
 		// Each server gets its own connection settings, even if they equal the pool's. Otherwise, if TLS

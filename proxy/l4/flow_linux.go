@@ -44,6 +44,7 @@ type flow struct {
 	vetted   time.Duration // when the listener last allowed the client
 	dialed   time.Duration // when the flow got its present server
 	stood    bool          // the pool was told that this server works
+	answered bool          // the server has sent a datagram since its health was last checked
 	counted  census.Mark
 	waits    unanswered
 	seen     uint32 // for loop.Pace
@@ -300,7 +301,9 @@ func (p *packets) fit(f *flow) *flow {
 		at := p.owner.Frontend()
 		present, counts = cmp.Or(at.Pool, present), at.Stream.Datagrams
 	}
-	switch stays := present.KeepsFlows(f.pick.server); {
+	stays := present.KeepsFlows(f.pick.server) || f.answered && present == f.pool && present.Lingers(f.pick.server)
+	f.answered = false
+	switch {
 	case !stays && present != f.pool, !sameCounts(counts, f.frontend.Stream.Datagrams):
 		p.end(f, noReason)
 		return p.begin(f.key)
@@ -327,6 +330,7 @@ func (p *packets) trustSilence(f *flow) {
 func (p *packets) heard(f *flow, n int) {
 	f.waits.forget(&p.spare)
 	f.responses += n
+	f.answered = true
 	if !f.stood {
 		f.stood = true
 		f.pool.Stood(f.pick.server, 0, p.clock)

@@ -178,3 +178,18 @@ func TestAdoptUDPRefuses(t *testing.T) {
 		}
 	}
 }
+
+func TestUDPFlowStaysWithARemovedPodWhileItAnswers(t *testing.T) {
+	pod := silentServer(t)
+	next, _ := proxytest.UDP(t, "127.0.0.1:0", "next")
+	b := newUDPBench(t, "127.0.0.1:0", patience, DefaultFlows, pod.address)
+	b.d.lookEvery = 0
+	c := b.client("127.0.0.1")
+	pod.ask(c)()
+	b.l.Frontend().Pool.Update(pool.Spec{Lingers: true, Servers: []pool.ServerSpec{{Name: "next", Address: next, Weight: 1}}})
+	pod.ask(c)()
+	pod.ask(c) // This one gets no answer.
+	if got := exchange(t, c, ""); got != "next" {
+		t.Errorf("the answer is %q, want that of the next server", got)
+	}
+}

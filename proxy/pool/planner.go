@@ -75,7 +75,7 @@ func (p *planner) build(old *view, members []Member, usabilities []usability, re
 	v := &view{
 		members: members, usabilities: usabilities,
 		names:   make(map[string]int, len(members)),
-		checked: p.spec.Checked, cutBackups: p.spec.CutBackups,
+		checked: p.spec.Checked, cutBackups: p.spec.CutBackups, lingers: p.spec.Lingers,
 		health:  p.spec.Health,
 		passive: p.spec.Health.MaxFails > 0 || p.spec.Health.Outlier != nil,
 		limits:  p.spec.Limits,

@@ -35,6 +35,7 @@ type Spec struct {
 	// HeedsRefusals limits FailOpen to servers that have been checked, and have not refused a check since they last passed one.
 	HeedsRefusals bool
 	AllBackups    bool // all usable backups share the work, and not only the first
+	Lingers       bool // see Pool.Lingers
 	CutBackups    bool // connections to backups end while a primary server has the work
 	Balance       balance.Config
 	Limits        shed.Config

@@ -59,6 +59,14 @@ func (p *Pool) KeepsFlows(s *Server) bool {
 	return v.choice.Tier == balance.FailOpen || (h.Healthy || !h.Checked) && !v.displaces(m)
 }
 
+// Lingers reports whether s has left a pool in which such a server keeps the UDP flows that it still answers. Kubernetes
+// removes a pod from its Service before it tells the pod to stop.
+func (p *Pool) Lingers(s *Server) bool {
+	v := p.view.Load()
+	_, member := v.names[s.Name]
+	return v.lingers && !member && !s.Barred()
+}
+
 // relayTLS is the TLS configuration of one server.
 type relayTLS struct {
 	from   tlsSource

@@ -49,6 +49,7 @@ type view struct {
 	usabilities []usability
 	checked     bool
 	cutBackups  bool
+	lingers     bool
 	health      health.Config
 	passive     bool        // outcomes of requests affect health
 	limits      shed.Config // with its defaults

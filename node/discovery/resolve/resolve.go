@@ -25,6 +25,8 @@ const (
 	SRV  Type = "SRV"  // with the addresses of the hosts that the records name
 	File Type = "file" // the servers in a file
 	Rows Type = "rows" // the rows of a database, which the cluster knows: a Resolver is never asked for them
+
+	Service Type = "Service" // the endpoints of a Kubernetes Service, which the cluster knows too
 )
 
 // The record types of addresses. A Question asks for them as Host, and Known has them apart.

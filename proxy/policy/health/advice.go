@@ -95,7 +95,7 @@ func (a Advice) Out() string {
 // Drains reports whether the server is to get only the requests of its sessions.
 func (a Advice) Drains() bool { return a.Admin == Draining || a.Weightless }
 
-// Factor returns by how much the advice multiplies a configured weight, which is above 0. The product is at most 256.
+// Factor returns by how much the advice multiplies a configured weight, which is above 0. It raises none beyond 256.
 func (a Advice) Factor(weight int) float64 {
 	factor := 1.0
 	if a.Percent > 0 {
@@ -103,5 +103,5 @@ func (a Advice) Factor(weight int) float64 {
 	} else if a.Weight > 0 {
 		factor = float64(a.Weight) / float64(weight)
 	}
-	return min(factor, maxWeight/float64(weight))
+	return min(factor, max(1, maxWeight/float64(weight)))
 }
