@@ -28,6 +28,10 @@ build-bench: ## build the benchmarks, bin/pharos-bench
 
 lab: deps-lab build ## three nodes, a router, a failover drill; leaves the lab up
 	@lab/demo.sh $(LAB)
+lab-kubernetes: deps-lab build build-bench bin/kubernetes ## the same lab with a real Kubernetes, and a Service of type LoadBalancer
+	@bin/pharos lab down --name $(LAB) >/dev/null
+	@bin/pharos lab up --name $(LAB)
+	@bin/pharos-bench kubernetes --lab $(LAB)
 lab-down: build ## remove every trace of the lab
 	@bin/pharos lab down --name $(LAB)
 images: deps-lab build ## the lab's container images; FRR_IMAGE=quay.io/frrouting/frr:10.2.1 replaces the installed FRR
@@ -82,11 +86,13 @@ package: ## deb, rpm and container images for amd64 and arm64, with checksums an
 release: ## check, build and package VERSION=v1.2.3, write its notes, and tag it here
 	@CHECKS="$(CHECKS)" cmd/pharos/packaging/release.sh "$(VERSION)" $(PACKAGE_DIR)
 
-# What the targets above need: Debian's packages, OpenTofu, and the root file systems of other Debian releases.
+# What the targets above need: Debian's packages, OpenTofu, Kubernetes, and the root file systems of other Debian releases.
 deps-%:
 	@lab/deps.sh $*
 bin/tofu:
 	@lab/deps.sh tofu
+bin/kubernetes:
+	@lab/deps.sh kubernetes
 bin/peers: | deps-bench
 	@lab/images/debian-root.sh unstable $(CURDIR)/$@ haproxy nginx-light libnginx-mod-stream libnginx-mod-http-brotli-filter
 bin/router-trixie: | deps-test

@@ -56,6 +56,30 @@ tofu) # OpenTofu runs the manual's Terraform example. Debian lacks it, and conda
 		CGO_ENABLED=0 "${GO:-go}" build -o "$target" ./cmd/tofu
 	fi
 	;;
+kubernetes) # Debian lacks Kubernetes' servers. The etcd of Debian 12 and of conda-forge is too old for them.
+	version=1.34.3 programs=(kube-apiserver kube-controller-manager kube-proxy kubectl) target=$PWD/bin/kubernetes
+	have mmdebstrap || install mmdebstrap
+	mkdir -p bin
+	work=$(mktemp -d "$target.XXXXXX")
+	trap 'rm -rf "$work"' EXIT
+	mkdir "$work/bin"
+	lab/images/debian-root.sh trixie "$work/debian" etcd-server etcd-client >/dev/null
+	cp "$work"/debian/usr/bin/{etcd,etcdctl} "$work/bin"
+	if have micromamba && micromamba create -q -y -p "$work/env" --override-channels -c conda-forge kubernetes-{server,node,client}=$version; then
+		cp "${programs[@]/#/$work/env/bin/}" "$work/bin"
+	else
+		echo "building Kubernetes $version, which takes twenty minutes"
+		cd "$work"
+		"${GO:=go}" mod init programs
+		# Kubernetes' module takes its libraries from a directory that only its repository has.
+		sed -n "s,^\t\(k8s.io/[a-z-]*\) => ./staging/.*,replace \1 => \1 v0.${version#1.},p" \
+			"$("$GO" list -m -f '{{.GoMod}}' k8s.io/kubernetes@v$version)" >>go.mod
+		"$GO" mod edit -require k8s.io/kubernetes@v$version
+		CGO_ENABLED=0 "$GO" build -mod=mod -ldflags "-s -w -X k8s.io/component-base/version.gitVersion=v$version" -o bin/ "${programs[@]/#/k8s.io/kubernetes/cmd/}"
+	fi
+	rm -rf "$target"
+	mv "$work/bin" "$target"
+	;;
 *)
 	echo "there is no group of dependencies named $1" >&2
 	exit 2

@@ -49,7 +49,7 @@ func newRoot() *cobra.Command {
 		}
 		root.AddCommand(cmd)
 	}
-	root.AddCommand(labcmd.NewHolderCommand())
+	root.AddCommand(labcmd.NewHolderCommand(), newKubernetesCommand())
 	return root
 }
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/pharos-lb/pharos/lab/netns/procfs"
 	"github.com/pharos-lb/pharos/lab/subprocess"
@@ -70,6 +71,27 @@ func (l *Lab) Start(ctx context.Context, node string) error {
 		return fmt.Errorf("lab %s: %s has no main process: its topology gives it no cmd", l.state.Name, node)
 	}
 	return l.spawn(ctx, node, programs[i])
+}
+
+// Spawn starts a further process on a node, which runs independently of the caller until the lab goes down. Its name
+// is that of its LogFile.
+func (l *Lab) Spawn(ctx context.Context, node, name string, argv ...string) error {
+	return l.spawn(ctx, node, program{name, argv})
+}
+
+// Kill kills a process that Spawn has started, and waits for its end.
+func (l *Lab) Kill(ctx context.Context, node, name string) error {
+	return poll(ctx, func() error {
+		p, err := l.readProcess(node, name)
+		if errors.Is(err, ErrStopped) {
+			return nil
+		}
+		if err != nil {
+			return permanent{err}
+		}
+		_ = syscall.Kill(p.Pid, syscall.SIGKILL) // The next round tells whether it has ended.
+		return fmt.Errorf("lab %s: %s of %s did not exit", l.state.Name, name, node)
+	})
 }
 
 // Processes returns all processes that the lab has started, sorted by node and name.
