@@ -74,7 +74,9 @@ func checkKubernetes(c *Checker, cfg Config) {
 	for i, k := range cfg.Kubernetes {
 		path := diag.Element("kubernetes", i)
 		if len(k.Addresses) == 0 && c.Sure(path+".addresses") {
-			c.Useless(path, k, "addresses only", "mode", "default_class")
+			if c.Useless(path, k, "addresses only", "default_class"); k.Mode == ModeARP { // Effective writes the default.
+				c.Useless(path, k, "addresses only", "mode")
+			}
 		}
 		for j, p := range k.Addresses {
 			at := diag.Element(path+".addresses", j)

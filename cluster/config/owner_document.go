@@ -161,8 +161,9 @@ func Conflicts(c Config, owner string, part Config) (errs diag.FieldErrors) {
 		}
 	})
 	for i, o := range part.Owners {
-		if k := part.KubernetesOf(o.Name); k != nil {
-			add(diag.Element("owners", i)+".name", "is the owner of the Services of Kubernetes cluster %s: choose another name", k.Name)
+		// Also without such a cluster: one that is added later would inherit the owner's objects and tokens.
+		if strings.HasPrefix(o.Name, kubernetesOwner) {
+			add(diag.Element("owners", i)+".name", "starts with %s, which is reserved for the Services of Kubernetes clusters: choose another name", diag.Quote(kubernetesOwner))
 		}
 	}
 	if len(c.Owners) == 0 {

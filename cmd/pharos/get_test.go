@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -30,5 +31,21 @@ func TestWhatMayBeOldIsSaidToBe(t *testing.T) {
 	c.stale = ""
 	if stdout, stderr, _ := pharos(t, "", "get", "--dir", dir, "-o", "json"); strings.Contains(stdout, "stale") || stderr != "" {
 		t.Errorf("the newest is said to be old: %s", stderr)
+	}
+}
+
+// The kind ends with an s that is no plural.
+func TestGetKubernetes(t *testing.T) {
+	n1 := runs(t, 1)[0]
+	kubeconfig := filepath.Join(t.TempDir(), "missing")
+	n1.must(t, document(2)+"kubernetes: [{name: prod, kubeconfig: "+kubeconfig+", addresses: [203.0.113.0/24]}]\n", "apply", "-f", "-")
+	for _, args := range []string{"get", "get kubernetes", "get Kubernetes prod"} {
+		if out := strings.Join(strings.Fields(n1.must(t, "", strings.Fields(args)...)), " "); !strings.Contains(out, "prod 203.0.113.0/24 bgp no node_ports "+kubeconfig) {
+			t.Errorf("%s prints %s", args, out)
+		}
+	}
+	before := n1.must(t, "", "get", "-o", "yaml")
+	if n1.must(t, before, "apply", "-f", "-"); n1.must(t, "", "get", "-o", "yaml") != before || !strings.Contains(before, kubeconfig) {
+		t.Errorf("this document has changed something:\n%s", before)
 	}
 }

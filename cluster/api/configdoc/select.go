@@ -19,6 +19,14 @@ func Kinds() []string {
 	}
 }
 
+// Kind returns the kind that a user means by a word, which may be in the plural. An unknown one only loses its s.
+func Kind(word string) string {
+	if word = strings.ToLower(word); slices.Contains(Kinds(), word) {
+		return word
+	}
+	return strings.TrimSuffix(word, "s")
+}
+
 // Select returns the objects of one kind from a configuration. The kind may be in the singular
 // or the plural. If name is not empty, Select returns only the object with that name. It
 // returns routes within their listeners and servers within their pools; their names are
@@ -26,10 +34,7 @@ func Kinds() []string {
 // helps to find the right one.
 func Select(cfg config.Config, kind, name string) (kindFound string, selected config.Config, err error) {
 	asked := kind
-	kind = strings.ToLower(kind)
-	if !slices.Contains(Kinds(), kind) {
-		kind = strings.TrimSuffix(kind, "s")
-	}
+	kind = Kind(kind)
 	var names []string
 	switch kind {
 	case diff.KindVIP:
@@ -102,7 +107,7 @@ func instead(kind, name string, names []string) string {
 	if near := diag.Nearest(name, names); near != "" {
 		return fmt.Sprintf("did you mean %q?", near)
 	}
-	return fmt.Sprintf("the configuration has %s, and \"pharos get %ss\" lists them", listing.Some(names), kind)
+	return fmt.Sprintf("the configuration has %s, and \"pharos get %ss\" lists them", listing.Some(names), strings.TrimSuffix(kind, "s"))
 }
 
 // Containing returns a part of a configuration in which Select finds the same as in all of it. Listeners and pools

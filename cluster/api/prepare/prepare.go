@@ -78,7 +78,7 @@ func (p *Preparer) Requested(ctx context.Context, request *pharosv1.ApplyRequest
 	part, err := p.parse(ctx, owner, request.GetFile(), request.GetDocument())
 	present := p.Cluster.State().Snapshot.Config
 	switch {
-	case err == nil && part.HasObjects() && present.KubernetesOf(owner) != nil:
+	case (err != nil || part.HasObjects()) && present.KubernetesOf(owner) != nil:
 		err = checkNotKubernetes(present, owner)
 	case err != nil, request.GetAllowEmpty():
 	case !part.HasObjects():

@@ -102,6 +102,10 @@ func OwnerAt(c config.Config, path string) string {
 	}
 	list, rest, _ := strings.Cut(path, ".")
 	switch list {
+	case "vips":
+		if one, _ := named(c.VIPs, rest); one != nil {
+			return one.Owner
+		}
 	case "certificates":
 		if one, _ := named(c.Certificates, rest); one != nil {
 			return one.Owner

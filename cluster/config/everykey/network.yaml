@@ -32,6 +32,7 @@ vips:
   - {name: database, addresses: [10.0.60.101], mode: arp, fail_open: false, check: {postgres: {user: monitor}, port: 5432, interval: 1s}}
   - {name: media, addresses: [198.51.100.77]}
   - {name: teams, addresses: [198.51.100.80]}
+  - {name: prod.203.0.113.65, owner: kubernetes-prod, addresses: [203.0.113.65], mode: arp, without_listener: true}
 neighbors:
   - name: tor1
     address: 10.0.0.1
@@ -139,6 +140,14 @@ owners:
     hosts: [shop.example.com, "*.shop.example.com"]
     ports: [{vip: teams, port: 8000, to: 8099}]
     networks: [10.20.0.0/16]
+  - {name: kubernetes-prod, networks: [0.0.0.0/0, "::/0"]}
+kubernetes:
+  - name: prod
+    kubeconfig: /etc/pharos/prod.kubeconfig
+    addresses: [203.0.113.64/26, "2001:db8:100:1::/112"]
+    mode: arp
+    default_class: true
+    targets: pods
 steering: {enabled: false, port: 7500}
 history: {versions: 500, age: 720h}
 access_log:

@@ -15,3 +15,5 @@
       hold_failed: 1h
   - name: listed
     servers_from: {file: /etc/pharos/servers}
+  - name: pods
+    services: [{cluster: prod, service: default/shop, port: 80, protocol: tcp, weight: 9}]

@@ -58,6 +58,11 @@ vips:
   - name: teams
     addresses: [198.51.100.80]
     mode: bgp
+  - name: prod.203.0.113.65
+    owner: kubernetes-prod
+    addresses: [203.0.113.65]
+    mode: arp
+    without_listener: true
 neighbors:
   - name: tor1
     address: 10.0.0.1
@@ -901,6 +906,11 @@ pools:
     balance: round_robin
     servers: []
     servers_from: {file: /etc/pharos/servers}
+  - name: pods
+    balance: round_robin
+    servers: []
+    services:
+      - {cluster: prod, service: default/shop, port: 80, protocol: tcp, weight: 9}
   - name: checkout
     owner: shop
     balance: round_robin
@@ -917,6 +927,15 @@ owners:
     ports:
       - {vip: teams, port: 8000, to: 8099}
     networks: ["10.20.0.0/16"]
+  - name: kubernetes-prod
+    networks: ["0.0.0.0/0", "::/0"]
+kubernetes:
+  - name: prod
+    kubeconfig: /etc/pharos/prod.kubeconfig
+    addresses: ["203.0.113.64/26", "2001:db8:100:1::/112"]
+    mode: arp
+    default_class: true
+    targets: pods
 steering: {enabled: false, port: 7500}
 history: {versions: 500, age: 720h}
 registry:

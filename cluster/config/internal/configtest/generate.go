@@ -108,6 +108,9 @@ func Generator() *rapid.Generator[config.Config] {
 		if g.bool("has an owner") {
 			g.addOwner(&c)
 		}
+		if g.bool("has Kubernetes") {
+			g.addKubernetes(&c)
+		}
 		return c
 	})
 }
@@ -154,7 +157,7 @@ func (g *generator) fill(v reflect.Value) {
 		if len(f.Protocols) > 0 && !slices.Contains(f.Protocols, string(g.protocol)) {
 			continue
 		}
-		if f.Ref == "vips" || f.Ref == "owners" || f.Ref == "listeners" || f.Ref == "certificates" && len(g.certificates) == 0 {
+		if f.Ref == "vips" || f.Ref == "owners" || f.Ref == "listeners" || f.Key == "services" || f.Ref == "certificates" && len(g.certificates) == 0 {
 			continue
 		}
 		if f.Required || f.Filled || g.bool("has "+f.Key) {

@@ -31,3 +31,24 @@ func (g *generator) addOwner(c *config.Config) {
 	c.VIPs, c.Owners, c.Certificates = append(c.VIPs, added.VIPs...), added.Owners, append(c.Certificates, added.Certificates...)
 	c.Listeners, c.Pools = append(c.Listeners, added.Listeners...), append(c.Pools, added.Pools...)
 }
+
+// addKubernetes adds a cluster, and a pool with one of its Services.
+func (g *generator) addKubernetes(c *config.Config) {
+	k := config.Kubernetes{Name: rapid.StringMatching(`[a-z0-9][a-z0-9_.-]{0,39}`).Draw(g.T, "cluster"), Kubeconfig: g.text("file")}
+	k.Targets = rapid.SampledFrom([]config.Targets{"", config.TargetsNodePorts, config.TargetsPods}).Draw(g.T, "targets")
+	if g.bool("has addresses") {
+		k.Mode = rapid.SampledFrom([]config.Mode{"", config.ModeBGP, config.ModeARP}).Draw(g.T, "mode")
+		k.Addresses, k.DefaultClass = []netip.Prefix{netip.MustParsePrefix("198.18.79.0/24")}, g.bool("default class")
+	}
+	service := config.ServiceServers{
+		Cluster: k.Name, Service: rapid.StringMatching(`[a-z0-9]{1,63}/[a-z][a-z0-9-]{0,62}`).Draw(g.T, "service"),
+		Port: rapid.Uint16Min(1).Draw(g.T, "port"), Weight: new(rapid.IntRange(0, 256).Draw(g.T, "weight")),
+		Protocol: rapid.SampledFrom([]config.Protocol{"", config.ProtocolTCP, config.ProtocolUDP}).Draw(g.T, "protocol"),
+	}
+	added := config.Config{Kubernetes: []config.Kubernetes{k}, Pools: []config.Pool{{Name: "of.kubernetes", Services: []config.ServiceServers{service}}}}.WithDefaults()
+	if k.Addresses != nil && g.bool("has a Service's VIP") {
+		c.VIPs = append(c.VIPs, config.VIP{Name: "of.kubernetes", Owner: k.Owner(), Addresses: []netip.Addr{netip.MustParseAddr("198.18.79.1")}, Mode: config.ModeBGP})
+		c.Owners = append(c.Owners, config.Owner{Name: k.Owner()})
+	}
+	c.Kubernetes, c.Pools = added.Kubernetes, append(c.Pools, added.Pools...)
+}

@@ -56,7 +56,7 @@ checks are sealed too.`,
 				name = args[1]
 			}
 			if len(args) > 0 {
-				kind = strings.TrimSuffix(strings.ToLower(args[0]), "s")
+				kind = configdoc.Kind(args[0])
 			}
 			switch {
 			case neighbor != "" && kind != announcementKind:

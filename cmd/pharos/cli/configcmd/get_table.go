@@ -30,6 +30,7 @@ func configTable(w io.Writer, kind string, snapshot config.Snapshot) {
 		{"pool", false, poolTable},
 		{"server", false, configuredServerTable},
 		{"owner", len(cfg.Owners) == 0, ownerTable},
+		{"kubernetes", len(cfg.Kubernetes) == 0, kubernetesTable},
 	} {
 		switch {
 		case kind == "" && !section.rare:
@@ -72,10 +73,18 @@ func ownerTable(w io.Writer, config config.Config) {
 	}
 }
 
-func vipTable(w io.Writer, config config.Config) {
-	cli.Row(w, "VIP", "MODE", "ADDRESSES")
-	for _, v := range config.VIPs {
-		cli.Row(w, v.Name, v.Mode, cli.List(v.Addresses))
+func kubernetesTable(w io.Writer, cfg config.Config) {
+	cli.Row(w, "KUBERNETES", "ADDRESSES", "MODE", "DEFAULT CLASS", "TARGETS", "KUBECONFIG")
+	for _, k := range (config.Config{Kubernetes: cfg.Kubernetes}).Effective().Kubernetes {
+		cli.Row(w, k.Name, cli.List(k.Addresses), k.Mode, cli.YesNo(k.DefaultClass), k.Targets, k.Kubeconfig)
+	}
+}
+
+func vipTable(w io.Writer, cfg config.Config) {
+	row := rowsOf(w, config.Config{VIPs: cfg.VIPs})
+	row("OWNER", "VIP", "MODE", "ADDRESSES")
+	for _, v := range cfg.VIPs {
+		row(v.Owner, v.Name, v.Mode, cli.List(v.Addresses))
 	}
 }
 
