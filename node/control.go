@@ -197,7 +197,7 @@ func (n *Node) controlTasks() []task {
 		},
 		Alive: func(node string) bool { return peers.Locate(node) != "" },
 	}
-	services := &kubernetes.Controller{Self: self, Cluster: n.store, Apply: n.api.ApplyPart, Logger: n.logger}
+	services := &kubernetes.Controller{Self: self, Cluster: n.store, Apply: n.api.ApplyPart, Unbound: n.api.UnboundListeners, Logger: n.logger}
 	updater := &steering.Updater{
 		Self: n.config, Started: n.started, Store: n.store, Members: n.members, Reconciler: n.reconciler, Speaker: n.speaker,
 		Steering: n.steering, Forwarding: n.forwarding, Flows: n.newFlowExchange(), Logger: n.logger,

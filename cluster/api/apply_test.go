@@ -403,3 +403,9 @@ func (n *fakeNode) OwnerErrors() map[string]string {
 	defer n.mu.Unlock()
 	return n.ownerErrors
 }
+
+func (n *fakeNode) ListenerErrors() map[string]string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.listenerErrors
+}

@@ -240,19 +240,20 @@ type fakeNode struct {
 	awaited atomic.Uint64 // the revision that it was last asked to wait for
 
 	fakeCluster
-	mu          sync.Mutex
-	applyError  string
-	ownerErrors map[string]string
-	stuck       bool // never runs anything
-	status      *pharosv1.NodeStatusResponse
-	routing     *pharosv1.NodeRoutingResponse
-	drains      []time.Duration
-	undrains    int
-	served      []int // see serves
-	purges      []*pharosv1.PurgeCacheRequest
-	asked       func()                            // runs when its status is asked for
-	awaiting    func()                            // runs when it is asked to wait for a revision
-	tried       func(*pharosv1.NodeTrialResponse) // adds to what it says in a trial
+	mu             sync.Mutex
+	applyError     string
+	ownerErrors    map[string]string
+	listenerErrors map[string]string
+	stuck          bool // never runs anything
+	status         *pharosv1.NodeStatusResponse
+	routing        *pharosv1.NodeRoutingResponse
+	drains         []time.Duration
+	undrains       int
+	served         []int // see serves
+	purges         []*pharosv1.PurgeCacheRequest
+	asked          func()                            // runs when its status is asked for
+	awaiting       func()                            // runs when it is asked to wait for a revision
+	tried          func(*pharosv1.NodeTrialResponse) // adds to what it says in a trial
 }
 
 func (n *fakeNode) Status(context.Context) *pharosv1.NodeStatusResponse {

@@ -45,7 +45,7 @@ func TestInterimServersStayInTheOwnersNetworks(t *testing.T) {
 	c := nodetest.Parse(t, nodetest.WebFrom("host=db.internal"))
 	c.Owners, c.Pools[0].Owner = []config.Owner{{Name: "shop", Networks: []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")}}}, "shop"
 	interim := Interim{"web": {{Name: "in", Address: netip.MustParseAddrPort("10.1.0.1:80")}, {Name: "out", Address: netip.MustParseAddrPort("10.2.0.1:80")}}}
-	if got := namesOfServers(interim.fill(plan.ProxyConfig(c), fsm.Desired{Snapshot: config.Snapshot{Config: c}})); !slices.Equal(got, []string{"in"}) {
+	if got := namesOfServers(interim.fill(plan.ProxyConfig(c), fsm.Desired{Snapshot: config.Snapshot{Config: c}}, []string{c.Pools[0].Name})); !slices.Equal(got, []string{"in"}) {
 		t.Errorf("the pool has %v", got)
 	}
 }

@@ -51,6 +51,7 @@ type addresses struct {
 	deleted expiring[bool]
 	missing map[string]time.Time // since when the cluster lacks a Service that has objects
 	failed  expiring[string]     // why a Service could not be written
+	unbound map[string]string    // see Controller.Unbound
 }
 
 func newAddresses(f *follower) *addresses {
@@ -85,6 +86,7 @@ func (a *addresses) assign(ctx context.Context, client *mirror.Client, state fsm
 		})
 		return err
 	}
+	a.addUnbound(out.Results)
 	var problems []string
 	missing, pending := map[string]time.Time{}, 0
 	for _, key := range out.Missing {

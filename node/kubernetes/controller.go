@@ -28,8 +28,10 @@ type Controller struct {
 	Self    string
 	Cluster Cluster
 	// Apply replaces an owner's part of the configuration: see configure.Service.ApplyPart.
-	Apply  func(ctx context.Context, owner string, base uint64, part config.Config, comment string) error
-	Logger *slog.Logger
+	Apply func(ctx context.Context, owner string, base uint64, part config.Config, comment string) error
+	// Unbound says where and why listeners cannot be bound: see peers.Group.UnboundListeners. It may be nil.
+	Unbound func(context.Context) map[string]string
+	Logger  *slog.Logger
 }
 
 // retryInterval is the time until the next attempt after an error.

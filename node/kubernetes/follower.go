@@ -106,6 +106,7 @@ func (f *follower) session(ctx context.Context) error {
 			return f.addresses.assign(ctx, client, state, o)
 		})
 	})
+	loops.Go(func() { f.addresses.watchPorts(ctx, func() { wake(services) }) })
 	return m.Run(ctx, func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()

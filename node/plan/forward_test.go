@@ -241,3 +241,17 @@ func TestAnAddressThatWorksNowhereTakesNoServerOut(t *testing.T) {
 		t.Errorf("when b has both addresses, the faults are %v, want one of a", got)
 	}
 }
+
+func TestServicesAtOneAddressAreOneServerOfTheKernel(t *testing.T) {
+	at, other := netip.MustParseAddrPort("10.0.0.1:80"), netip.MustParseAddrPort("10.0.0.2:80")
+	l := Forwarded{pool: config.Pool{Services: make([]config.ServiceServers, 3)}}
+	got := l.servers(backend.PoolStatus{Servers: []backend.ServerStatus{
+		{Name: "a@1", Address: at},
+		{Name: "b@1", Address: at, Weight: 2, EffectiveWeight: 2},
+		{Name: "c@1", Address: at, Weight: 3, EffectiveWeight: 3},
+		{Name: "c@2", Address: other, Weight: 3, EffectiveWeight: 3},
+	}}, false)
+	if len(got) != 2 || got[0].Weight != 5 || got[0].State != forward.Serving || got[1].Weight != 3 {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -145,8 +145,15 @@ func (r *Reconciler) proxyConfig(desired fsm.Desired) (proxy.Config, error) {
 		return proxy.Config{}, err
 	}
 	plan.AddChallenges(&pc, desired.Snapshot.Config, desired.ACME)
+	unbound := map[string]bool{}
 	for _, err := range r.parts.unbound {
-		pc.Listeners = slices.DeleteFunc(slices.Clone(pc.Listeners), func(l proxy.Listener) bool { return l.Name == err.Listener })
+		unbound[err.Listener] = true
+	}
+	for _, p := range r.parts.ports.unbound {
+		unbound[p.Listener] = true
+	}
+	if len(unbound) > 0 {
+		pc.Listeners = slices.DeleteFunc(slices.Clone(pc.Listeners), func(l proxy.Listener) bool { return unbound[l.Name] })
 	}
 	if r.drained {
 		pc.Listeners = nil

@@ -50,6 +50,7 @@ type ownerParts struct {
 	// unbound has the temporary listeners for ACME challenges that are left out. Any owner's order can ask for one.
 	unbound   []*proxy.BindError
 	retryAt   time.Time
+	ports     servicePorts
 	validator incremental.Validator
 }
 
@@ -62,12 +63,13 @@ func (o *ownerParts) whole(running fsm.Desired) fsm.Desired {
 }
 
 func (o *ownerParts) due(now time.Time) bool {
-	return len(o.failures)+len(o.unbound) > 0 && !now.Before(o.retryAt)
+	return len(o.failures)+len(o.unbound) > 0 && !now.Before(o.retryAt) || o.ports.due(now)
 }
 
 // serveParts is like serve, but replaces the parts of the owners that make it fail. It returns the state that runs.
 func (r *Reconciler) serveParts(ctx context.Context, desired fsm.Desired) (fsm.Desired, error) {
 	o := &r.parts
+	o.ports.follow(desired.Snapshot.Config, time.Now())
 	if o.unbound = nil; len(desired.Snapshot.Config.Owners)+len(o.substitutes)+len(o.failures) == 0 {
 		return desired, r.serve(ctx, desired)
 	}
@@ -75,6 +77,9 @@ func (r *Reconciler) serveParts(ctx context.Context, desired fsm.Desired) (fsm.D
 	mixed, translated := desired, r.translated
 	used, causes, substitutes := map[string]substitute{}, map[string]error{}, Substitutes{}
 	for err := r.serve(ctx, mixed); err != nil; err = r.serve(ctx, mixed) {
+		if o.ports.leaveOut(err, mixed.Snapshot.Config, time.Now()) {
+			continue
+		}
 		r.translated = translated // Otherwise the proxy would rebuild what continues to run.
 		if bind, is := errors.AsType[*proxy.BindError](err); is && mixed.Snapshot.Config.Index().Listener(bind.Listener) == nil {
 			o.unbound = append(o.unbound, bind)
@@ -195,6 +200,7 @@ func (o *ownerParts) warnings() (all []string) {
 	for _, owner := range slices.Sorted(maps.Keys(o.failures)) {
 		all = append(all, o.failures[owner].Error())
 	}
+	all = append(all, slices.Sorted(maps.Values(PortWarnings(o.ports.unbound)))...)
 	for _, err := range o.unbound {
 		all = append(all, "ACME challenges cannot be answered: "+err.Error())
 	}

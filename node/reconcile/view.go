@@ -25,6 +25,7 @@ type View struct {
 	FailedRevision uint64           // the revision that could not be applied; 0: none
 	Failure        error            // This says why FailedRevision could not be applied.
 	OwnerFailures  map[string]error // This says why Config lacks the newest parts of these owners.
+	Unbound        []UnboundPort
 	Config         config.Config
 	Desired        fsm.Desired              // the state of the cluster that the configuration is from
 	Trials         []string                 // the IDs of the trials that run here
@@ -80,7 +81,7 @@ func (r *Reconciler) WaitRunning(ctx context.Context) error {
 
 func (r *Reconciler) publish() {
 	v := &View{
-		Draining: r.draining, Drained: r.drained, Failure: r.failure, OwnerFailures: r.parts.failures, Warnings: r.parts.warnings(),
+		Draining: r.draining, Drained: r.drained, Failure: r.failure, OwnerFailures: r.parts.failures, Unbound: r.parts.ports.unbound, Warnings: r.parts.warnings(),
 		Gates: r.gates.VIPs(), AddressGates: r.gates.Addresses(), Shortfalls: r.gates.Shortfalls(), Handed: r.bgp.last, replaced: make(chan struct{}),
 	}
 	if r.running != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/node/discovery"
 	"github.com/pharos-lb/pharos/node/discovery/resolve"
 	"github.com/pharos-lb/pharos/node/nodetest"
@@ -76,5 +77,16 @@ func TestStatusNamesAnAddressOutsideTheOwnersNetworks(t *testing.T) {
 	out := withNames(&pharosv1.NodeStatusResponse{Pools: []*pharosv1.PoolStatus{{Name: "app"}}}, c, nil, nodetest.Book{"app.test": {"10.0.0.1"}})
 	if s := out.Pools[0].Servers[0]; s.State != "UNHEALTHY" || !strings.Contains(s.LookupError, "10.0.0.1 is not used, since it is outside the networks of owner shop") {
 		t.Errorf("got %v", s)
+	}
+}
+
+func TestAServiceHasTheWeightOfItsEntry(t *testing.T) {
+	d := fsm.Desired{Servers: map[string]fsm.Server{"web/prod.shop.web": {Weight: new(40)}}, Endpoints: map[string]fsm.Endpoints{"prod/shop/web/80/tcp": {"10.0.0.1:80": 3, "10.0.0.2:80": 1}}}
+	c := config.Config{Pools: []config.Pool{{Name: "web", Services: []config.ServiceServers{{Cluster: "prod", Service: "shop/web", Port: 80}}}}}
+	all := withNames(&pharosv1.NodeStatusResponse{Pools: []*pharosv1.PoolStatus{{Name: "web", Servers: []*pharosv1.ServerStatus{
+		{Name: "prod.shop.web@10.0.0.1:80", Weight: 3, EffectiveWeight: 3}, {Name: "prod.shop.web@10.0.0.2:80", Weight: 1},
+	}}}}, c, d.Servers, discovery.SourcesOf(nil, d, nil)).Pools[0].Servers
+	if len(all) != 1 || all[0].Weight != 40 || all[0].EffectiveWeight != 30 || len(all[0].Addresses) != 2 || all[0].Age != nil {
+		t.Errorf("got %v", all)
 	}
 }

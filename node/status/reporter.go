@@ -12,6 +12,7 @@ import (
 
 	"github.com/pharos-lb/pharos/bgp"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/view"
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/lease/agent"
 	"github.com/pharos-lb/pharos/cluster/member"
@@ -125,9 +126,19 @@ func (r *Reporter) Running() config.Config { return r.Reconciler.View().Config }
 
 // OwnerErrors implements host.Node.
 func (r *Reporter) OwnerErrors() map[string]string {
-	all := map[string]string{}
-	for owner, err := range r.Reconciler.View().OwnerFailures {
+	v := r.Reconciler.View()
+	all := reconcile.PortWarnings(v.Unbound)
+	for owner, err := range v.OwnerFailures {
 		all[owner] = err.Error()
+	}
+	return all
+}
+
+// ListenerErrors implements host.Node.
+func (r *Reporter) ListenerErrors() map[string]string {
+	all := map[string]string{}
+	for _, p := range r.Reconciler.View().Unbound {
+		all[p.Listener] = p.Error()
 	}
 	return all
 }
@@ -137,15 +148,15 @@ func (r *Reporter) Changes() <-chan struct{} { return r.Reconciler.View().Replac
 
 // Routing implements host.Node.
 func (r *Reporter) Routing(_ context.Context, brief bool) ([]*pharosv1.SessionStatus, iter.Seq[*pharosv1.Announcement]) {
-	view := r.Reconciler.View()
-	sessions, routed := describeRouting(view, r.Self, r.Speaker.Status(), brief)
+	v := r.Reconciler.View()
+	sessions, routed := describeRouting(v, r.Self, r.Speaker.Status(), brief)
 	return sessions, func(yield func(*pharosv1.Announcement) bool) {
 		for one := range routed {
 			if !yield(one) {
 				return
 			}
 		}
-		slices.Values(answered(view.Gate, r.Holder.Status()))(yield)
+		slices.Values(answered(v.Gate, r.Holder.Status()))(yield)
 	}
 }
 
@@ -159,7 +170,7 @@ func (r *Reporter) Metrics() metrics.Snapshot {
 		VIPs: make(map[string]bool, len(v.Config.VIPs)), Sessions: sessions, Sender: r.Speaker.Sender(), Proxy: r.reported(r.Reconciler.RetiredWork()),
 		Held: held, Leases: r.Leases.Lateness(), Steering: r.Steering.Status(), Denied: r.Denylist.Dropped(), Forwarding: r.Forwarding.Status(),
 		Caches: cachesOf(v.Config, cache.Shared().Usage()), Firewalls: firewallsOf(v.Config, waf.Shared().Usage()),
-		Tracing: r.Traces.Status(),
+		Tracing: r.Traces.Status(), Kubernetes: view.Kubernetes(r.Store.State(), leader != "", config.Platform),
 		Traffic: r.Proxy.Traffic(), AccessLog: r.AccessLog.Status(), Raft: r.Store.Progress(), Members: r.Members.Members(),
 	}
 	for _, vip := range v.Config.VIPs {

@@ -200,3 +200,21 @@ func TestADoubleTapConfirmsNothing(t *testing.T) {
 		t.Errorf("the second tap has confirmed the question (%v)", err)
 	}
 }
+
+func TestKubernetesClustersInABrowser(t *testing.T) {
+	answers := large()
+	clusters := list{
+		object{"name": "prod", "current": true, "failure": "", "services": 12, "pending": 1, "problems": list{"shop/web: " + hostile}},
+		object{"name": "old", "current": false, "failure": "it cannot be read", "read": "2026-12-22T12:00:00Z", "services": 3, "pending": 0, "problems": list{}},
+	}
+	answers["/v1/status"].(object)["kubernetes"] = clusters
+	answers["/v1/vips/vip7"] = object{"nodes": list{}, "services": list{"old/shop/web"}, "kubernetes": clusters[1:]}
+	ctx, address, _ := open(t, answers)
+	do(t, ctx, "open the overview", chromedp.Navigate(address))
+	for _, want := range []string{"The data of Kubernetes cluster old is not current: it cannot be read", "shop/web: " + hostile, " ago)"} {
+		sees(t, ctx, "main", want)
+	}
+	do(t, ctx, "open the VIP", chromedp.Navigate(address+"#/vip/vip7"))
+	sees(t, ctx, "main", "Kubernetes Services: old/shop/web")
+	sees(t, ctx, "main", "not current from ")
+}

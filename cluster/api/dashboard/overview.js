@@ -2,6 +2,7 @@
 import { activity, gaps, hour } from "./activity.js";
 import { small } from "./chart.js";
 import { h } from "./dom.js";
+import { clusters } from "./kubernetes.js";
 import { matches } from "./model.js";
 import { cut, find, mark } from "./parts.js";
 import { picture } from "./picture.js";
@@ -26,6 +27,7 @@ export const overview = {
         h("p", { class: "legend dim" }, Object.entries({ ok: "healthy", part: "degraded", bad: "failing", away: "out of service" }).map(([state, word]) => mark(state, word)))),
       foundServers(model, settings.find),
       picture(model, settings.find, errors),
+      clusters(model.status.kubernetes),
       gaps(data.cluster?.activities[0]),
     ];
   },
@@ -49,6 +51,10 @@ function news(m, errors, faults, fresh) {
     const failing = p.servers.filter((s) => s.state === "bad" || s.state === "part");
     if (failing.length > 0) tell(p.usable === 0 ? "bad" : "part", `${p.name}: ${list(failing.map((s) => s.name))} ${failing.length === 1 ? "is" : "are"} not healthy.`, link("pool", p.name));
     else if (p.state === "bad" && p.used) tell("bad", `${p.name} has no usable server.`, link("pool", p.name));
+  }
+  for (const k of m.status.kubernetes ?? []) {
+    if (!k.current) tell("bad", `The data of Kubernetes cluster ${k.name} is not current: ${k.failure}`, "#/");
+    if (k.problems.length > 0) tell("part", `Kubernetes cluster ${k.name}: ${k.problems[0]}`, "#/");
   }
   for (const r of m.routers) if (r.state !== "ok") tell("part", `${r.name}: ${r.word}.`, link("router", r.name));
   for (const n of m.nodes) {

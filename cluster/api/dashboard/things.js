@@ -3,6 +3,7 @@ import { activity, charts, hour } from "./activity.js";
 import { write } from "./api.js";
 import { comment, question } from "./ask.js";
 import { h } from "./dom.js";
+import { clusters } from "./kubernetes.js";
 import { poolsBehind } from "./model.js";
 import { long, mark, table, when } from "./parts.js";
 import { link } from "./place.js";
@@ -22,6 +23,8 @@ export const vip = {
     const told = new Map((data.vip?.nodes ?? []).map((n) => [n.node, n]));
     return [
       h("p", null, mark(v.state, v.word), " ", v.addresses.join(", "), ", mode ", v.mode),
+      data.vip?.services?.length > 0 && h("p", null, "Kubernetes Services: ", long(data.vip.services.join(", "))),
+      clusters(data.vip?.kubernetes),
       h("h2", null, "Announcements by node"),
       table(["Node", "Announces it", "To", "Reason", "Since"], v.nodes.map((n) => {
         const there = n.selected && !n.silent ? told.get(n.node)?.vip : undefined;

@@ -89,6 +89,8 @@ type Node interface {
 	WaitApplied(ctx context.Context, revision uint64) (applied uint64, applyError string, err error)
 	// OwnerErrors says why the node runs its revision without the parts of some owners, by owner.
 	OwnerErrors() map[string]string
+	// ListenerErrors says why the node leaves out some listeners of Kubernetes Services, by listener.
+	ListenerErrors() map[string]string
 	// Drain withdraws the node's VIPs, lets the requests in flight finish until the deadline
 	// has passed, and closes the node's listeners. A temporary drain ends with the node's process.
 	Drain(ctx context.Context, deadline time.Duration, temporary bool) (*pharosv1.DrainResponse, error)

@@ -5,6 +5,7 @@ package observe
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"slices"
 
 	"google.golang.org/grpc/codes"
@@ -50,6 +51,8 @@ func (s *Service) Status(ctx context.Context, request *pharosv1.StatusRequest) (
 	for _, warning := range s.peers.OwnerWarnings(ctx, request.GetOwner()) {
 		response.Node.Warnings = append(response.Node.Warnings, seen.Reason("", warning))
 	}
+	response.Kubernetes = view.Kubernetes(state, leader != "", request.GetOwner())
+	response.Node.Warnings = append(response.Node.Warnings, view.KubernetesWarnings(response.Kubernetes)...)
 	response.Trial, response.OwnerTrials = view.RunningTrials(state, request.GetOwner())
 	if seen.All() {
 		response.Registry = view.Registry(state)
@@ -71,14 +74,21 @@ func (s *Service) Members(ctx context.Context, request *pharosv1.MembersRequest)
 
 // Explain implements pharosv1.ControlServer.
 func (s *Service) Explain(ctx context.Context, request *pharosv1.ExplainRequest) (*pharosv1.ExplainResponse, error) {
-	known := s.Cluster.State().Snapshot.Config.VIPs
-	if !slices.ContainsFunc(known, func(v config.VIP) bool { return v.Name == request.GetVip() }) {
+	state := s.Cluster.State()
+	known := state.Snapshot.Config.VIPs
+	at := slices.IndexFunc(known, func(v config.VIP) bool { return v.Name == request.GetVip() })
+	if address, err := netip.ParseAddr(request.GetVip()); at < 0 && err == nil {
+		at = slices.IndexFunc(known, func(v config.VIP) bool { return slices.Contains(v.Addresses, address.Unmap()) })
+	}
+	if at < 0 {
 		return nil, status.Errorf(codes.NotFound, "there is no VIP %q: \"pharos get vip\" lists them", request.GetVip())
 	}
 	all, missing := s.statuses.OfAll(ctx)
-	response := &pharosv1.ExplainResponse{}
+	leader, _ := s.Cluster.Leader()
+	response := &pharosv1.ExplainResponse{Vip: known[at].Name}
+	response.Services, response.Kubernetes = view.ServicesBehind(response.Vip, state, leader != "")
 	for node, answer := range all {
-		response.Nodes = append(response.Nodes, s.explainOn(node, answer, request.GetVip()))
+		response.Nodes = append(response.Nodes, s.explainOn(node, answer, response.Vip))
 	}
 	for _, u := range missing {
 		response.Nodes = append(response.Nodes, &pharosv1.NodeExplanation{Node: u.GetNode(), Error: u.GetReason()})

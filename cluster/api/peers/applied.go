@@ -3,6 +3,7 @@ package peers
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/pharos-lb/pharos/cluster/api/calls"
+	"github.com/pharos-lb/pharos/cluster/api/listing"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/config"
 )
@@ -86,12 +88,7 @@ func (g *Group) askApplied(ctx context.Context, member Member, revision uint64) 
 
 // OwnerWarnings says which other nodes cannot run the newest objects of an owner, and why. For the platform, it covers all owners.
 func (g *Group) OwnerWarnings(ctx context.Context, owner string) (all []string) {
-	partial := slices.DeleteFunc(g.Live(), func(m Member) bool { return !m.Partial })
-	const anyRevision = 1 // 0 would ask for the leader's read index.
-	answers, _ := AskLive(ctx, g, partial, func(ctx context.Context, m Member) (*pharosv1.WaitAppliedResponse, error) {
-		return g.askApplied(ctx, m, anyRevision)
-	})
-	for node, answer := range answers {
+	for node, answer := range g.askPartial(ctx) {
 		for of, reason := range answer.GetOwnerErrors() {
 			if owner == config.Platform || of == owner {
 				all = append(all, "on "+node+", "+reason)
@@ -102,13 +99,37 @@ func (g *Group) OwnerWarnings(ctx context.Context, owner string) (all []string) 
 	return all
 }
 
+// askPartial returns the answers of the other nodes that run only a part of the configuration.
+func (g *Group) askPartial(ctx context.Context) map[string]*pharosv1.WaitAppliedResponse {
+	partial := slices.DeleteFunc(g.Live(), func(m Member) bool { return !m.Partial })
+	const anyRevision = 1 // 0 would ask for the leader's read index.
+	answers, _ := AskLive(ctx, g, partial, func(ctx context.Context, m Member) (*pharosv1.WaitAppliedResponse, error) {
+		return g.askApplied(ctx, m, anyRevision)
+	})
+	return answers
+}
+
+// UnboundListeners says on which nodes, and why, listeners of Kubernetes Services are left out, by listener.
+func (g *Group) UnboundListeners(ctx context.Context) map[string]string {
+	answers := g.askPartial(ctx)
+	answers[g.Identity.Name()] = &pharosv1.WaitAppliedResponse{ListenerErrors: g.Node.ListenerErrors()}
+	nodes, all := map[string][]string{}, map[string]string{}
+	for _, node := range slices.SortedFunc(maps.Keys(answers), listing.Compare) {
+		for listener, reason := range answers[node].GetListenerErrors() {
+			nodes[listener] = append(nodes[listener], node)
+			all[listener] = "on " + listing.Some(nodes[listener]) + ": " + reason
+		}
+	}
+	return all
+}
+
 // AwaitHere waits until this node runs a revision or a later one, or has found that it cannot.
 func (g *Group) AwaitHere(ctx context.Context, revision uint64) (*pharosv1.WaitAppliedResponse, error) {
 	applied, applyError, err := g.Node.WaitApplied(ctx, revision)
 	if err != nil {
 		return nil, err
 	}
-	return &pharosv1.WaitAppliedResponse{AppliedRevision: applied, ApplyError: applyError, OwnerErrors: g.Node.OwnerErrors()}, nil
+	return &pharosv1.WaitAppliedResponse{AppliedRevision: applied, ApplyError: applyError, OwnerErrors: g.Node.OwnerErrors(), ListenerErrors: g.Node.ListenerErrors()}, nil
 }
 
 // late says whether a call failed because its time was over. The other node may notice the

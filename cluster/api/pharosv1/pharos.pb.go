@@ -3498,6 +3498,7 @@ type StatusResponse struct {
 	Registry      *RegistryStatus        `protobuf:"bytes,6,opt,name=registry,proto3" json:"registry,omitempty"`                           // absent: there is none
 	OwnerTrials   []*Trial               `protobuf:"bytes,10,rep,name=owner_trials,json=ownerTrials,proto3" json:"owner_trials,omitempty"` // as in GetTrialResponse
 	Owner         string                 `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`                                 // that of the request
+	Kubernetes    []*KubernetesStatus    `protobuf:"bytes,11,rep,name=kubernetes,proto3" json:"kubernetes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3588,6 +3589,106 @@ func (x *StatusResponse) GetOwner() string {
 	return ""
 }
 
+func (x *StatusResponse) GetKubernetes() []*KubernetesStatus {
+	if x != nil {
+		return x.Kubernetes
+	}
+	return nil
+}
+
+// KubernetesStatus is how the cluster follows a Kubernetes cluster.
+type KubernetesStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Current       bool                   `protobuf:"varint,2,opt,name=current,proto3" json:"current,omitempty"`   // the leader watches it
+	Failure       string                 `protobuf:"bytes,3,opt,name=failure,proto3" json:"failure,omitempty"`    // why the data is not current
+	Read          *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`          // the time of data that is not current; absent: there is none, or its time is not known
+	Services      int32                  `protobuf:"varint,5,opt,name=services,proto3" json:"services,omitempty"` // the Services that have an address
+	Pending       int32                  `protobuf:"varint,6,opt,name=pending,proto3" json:"pending,omitempty"`   // those that wait for one
+	Problems      []string               `protobuf:"bytes,7,rep,name=problems,proto3" json:"problems,omitempty"`  // the first few, each with its Service
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KubernetesStatus) Reset() {
+	*x = KubernetesStatus{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KubernetesStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KubernetesStatus) ProtoMessage() {}
+
+func (x *KubernetesStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KubernetesStatus.ProtoReflect.Descriptor instead.
+func (*KubernetesStatus) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *KubernetesStatus) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *KubernetesStatus) GetCurrent() bool {
+	if x != nil {
+		return x.Current
+	}
+	return false
+}
+
+func (x *KubernetesStatus) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+func (x *KubernetesStatus) GetRead() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Read
+	}
+	return nil
+}
+
+func (x *KubernetesStatus) GetServices() int32 {
+	if x != nil {
+		return x.Services
+	}
+	return 0
+}
+
+func (x *KubernetesStatus) GetPending() int32 {
+	if x != nil {
+		return x.Pending
+	}
+	return 0
+}
+
+func (x *KubernetesStatus) GetProblems() []string {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
 type GetRegistryRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -3596,7 +3697,7 @@ type GetRegistryRequest struct {
 
 func (x *GetRegistryRequest) Reset() {
 	*x = GetRegistryRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[44]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3608,7 +3709,7 @@ func (x *GetRegistryRequest) String() string {
 func (*GetRegistryRequest) ProtoMessage() {}
 
 func (x *GetRegistryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[44]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3621,7 +3722,7 @@ func (x *GetRegistryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRegistryRequest.ProtoReflect.Descriptor instead.
 func (*GetRegistryRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{44}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{45}
 }
 
 // RegistryStatus is how the cluster follows the registry's database.
@@ -3639,7 +3740,7 @@ type RegistryStatus struct {
 
 func (x *RegistryStatus) Reset() {
 	*x = RegistryStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[45]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3651,7 +3752,7 @@ func (x *RegistryStatus) String() string {
 func (*RegistryStatus) ProtoMessage() {}
 
 func (x *RegistryStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[45]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3664,7 +3765,7 @@ func (x *RegistryStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryStatus.ProtoReflect.Descriptor instead.
 func (*RegistryStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{45}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RegistryStatus) GetMode() string {
@@ -3722,7 +3823,7 @@ type RegistryPool struct {
 
 func (x *RegistryPool) Reset() {
 	*x = RegistryPool{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[46]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3734,7 +3835,7 @@ func (x *RegistryPool) String() string {
 func (*RegistryPool) ProtoMessage() {}
 
 func (x *RegistryPool) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[46]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3747,7 +3848,7 @@ func (x *RegistryPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryPool.ProtoReflect.Descriptor instead.
 func (*RegistryPool) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{46}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RegistryPool) GetName() string {
@@ -3792,7 +3893,7 @@ type PoolChange struct {
 
 func (x *PoolChange) Reset() {
 	*x = PoolChange{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[47]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3804,7 +3905,7 @@ func (x *PoolChange) String() string {
 func (*PoolChange) ProtoMessage() {}
 
 func (x *PoolChange) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[47]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3817,7 +3918,7 @@ func (x *PoolChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolChange.ProtoReflect.Descriptor instead.
 func (*PoolChange) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{47}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *PoolChange) GetId() string {
@@ -3865,7 +3966,7 @@ type AcceptRemovalRequest struct {
 
 func (x *AcceptRemovalRequest) Reset() {
 	*x = AcceptRemovalRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[48]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3877,7 +3978,7 @@ func (x *AcceptRemovalRequest) String() string {
 func (*AcceptRemovalRequest) ProtoMessage() {}
 
 func (x *AcceptRemovalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[48]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3890,7 +3991,7 @@ func (x *AcceptRemovalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptRemovalRequest.ProtoReflect.Descriptor instead.
 func (*AcceptRemovalRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{48}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *AcceptRemovalRequest) GetPool() string {
@@ -3916,7 +4017,7 @@ type AcceptRemovalResponse struct {
 
 func (x *AcceptRemovalResponse) Reset() {
 	*x = AcceptRemovalResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[49]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3928,7 +4029,7 @@ func (x *AcceptRemovalResponse) String() string {
 func (*AcceptRemovalResponse) ProtoMessage() {}
 
 func (x *AcceptRemovalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[49]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3941,7 +4042,7 @@ func (x *AcceptRemovalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptRemovalResponse.ProtoReflect.Descriptor instead.
 func (*AcceptRemovalResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{49}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *AcceptRemovalResponse) GetRevision() uint64 {
@@ -3964,7 +4065,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[50]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3976,7 +4077,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[50]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3989,7 +4090,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{50}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *WatchRequest) GetAfterRevision() uint64 {
@@ -4036,7 +4137,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[51]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4048,7 +4149,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[51]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4061,7 +4162,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{51}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Event) GetTime() *timestamppb.Timestamp {
@@ -4159,7 +4260,7 @@ type NodeStatusRequest struct {
 
 func (x *NodeStatusRequest) Reset() {
 	*x = NodeStatusRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[52]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4171,7 +4272,7 @@ func (x *NodeStatusRequest) String() string {
 func (*NodeStatusRequest) ProtoMessage() {}
 
 func (x *NodeStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[52]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4184,7 +4285,7 @@ func (x *NodeStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatusRequest.ProtoReflect.Descriptor instead.
 func (*NodeStatusRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{52}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *NodeStatusRequest) GetBrief() bool {
@@ -4224,7 +4325,7 @@ type NodeStatusResponse struct {
 
 func (x *NodeStatusResponse) Reset() {
 	*x = NodeStatusResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[53]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4236,7 +4337,7 @@ func (x *NodeStatusResponse) String() string {
 func (*NodeStatusResponse) ProtoMessage() {}
 
 func (x *NodeStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[53]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4249,7 +4350,7 @@ func (x *NodeStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatusResponse.ProtoReflect.Descriptor instead.
 func (*NodeStatusResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{53}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *NodeStatusResponse) GetName() string {
@@ -4422,7 +4523,7 @@ type CertificateStatus struct {
 
 func (x *CertificateStatus) Reset() {
 	*x = CertificateStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[54]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4434,7 +4535,7 @@ func (x *CertificateStatus) String() string {
 func (*CertificateStatus) ProtoMessage() {}
 
 func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[54]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4447,7 +4548,7 @@ func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
 func (*CertificateStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{54}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CertificateStatus) GetName() string {
@@ -4508,7 +4609,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4520,7 +4621,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4533,7 +4634,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{55}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ListCertificatesRequest) GetOwner() string {
@@ -4552,7 +4653,7 @@ type ListCertificatesResponse struct {
 
 func (x *ListCertificatesResponse) Reset() {
 	*x = ListCertificatesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4564,7 +4665,7 @@ func (x *ListCertificatesResponse) String() string {
 func (*ListCertificatesResponse) ProtoMessage() {}
 
 func (x *ListCertificatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4577,7 +4678,7 @@ func (x *ListCertificatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesResponse.ProtoReflect.Descriptor instead.
 func (*ListCertificatesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{56}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ListCertificatesResponse) GetCertificates() []*CertificateStatus {
@@ -4597,7 +4698,7 @@ type RenewCertificateRequest struct {
 
 func (x *RenewCertificateRequest) Reset() {
 	*x = RenewCertificateRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4609,7 +4710,7 @@ func (x *RenewCertificateRequest) String() string {
 func (*RenewCertificateRequest) ProtoMessage() {}
 
 func (x *RenewCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4622,7 +4723,7 @@ func (x *RenewCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCertificateRequest.ProtoReflect.Descriptor instead.
 func (*RenewCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{57}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RenewCertificateRequest) GetName() string {
@@ -4647,7 +4748,7 @@ type RenewCertificateResponse struct {
 
 func (x *RenewCertificateResponse) Reset() {
 	*x = RenewCertificateResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4659,7 +4760,7 @@ func (x *RenewCertificateResponse) String() string {
 func (*RenewCertificateResponse) ProtoMessage() {}
 
 func (x *RenewCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4672,7 +4773,7 @@ func (x *RenewCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCertificateResponse.ProtoReflect.Descriptor instead.
 func (*RenewCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{58}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{59}
 }
 
 // SteeringStatus is whether packets that come to the wrong node are handed on.
@@ -4688,7 +4789,7 @@ type SteeringStatus struct {
 
 func (x *SteeringStatus) Reset() {
 	*x = SteeringStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4700,7 +4801,7 @@ func (x *SteeringStatus) String() string {
 func (*SteeringStatus) ProtoMessage() {}
 
 func (x *SteeringStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4713,7 +4814,7 @@ func (x *SteeringStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteeringStatus.ProtoReflect.Descriptor instead.
 func (*SteeringStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{59}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SteeringStatus) GetOn() bool {
@@ -4757,7 +4858,7 @@ type SteeringNode struct {
 
 func (x *SteeringNode) Reset() {
 	*x = SteeringNode{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4769,7 +4870,7 @@ func (x *SteeringNode) String() string {
 func (*SteeringNode) ProtoMessage() {}
 
 func (x *SteeringNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4782,7 +4883,7 @@ func (x *SteeringNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteeringNode.ProtoReflect.Descriptor instead.
 func (*SteeringNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{60}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SteeringNode) GetName() string {
@@ -4831,7 +4932,7 @@ type Reason struct {
 
 func (x *Reason) Reset() {
 	*x = Reason{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4843,7 +4944,7 @@ func (x *Reason) String() string {
 func (*Reason) ProtoMessage() {}
 
 func (x *Reason) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4856,7 +4957,7 @@ func (x *Reason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reason.ProtoReflect.Descriptor instead.
 func (*Reason) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{61}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Reason) GetCode() string {
@@ -4895,7 +4996,7 @@ type VIPStatus struct {
 
 func (x *VIPStatus) Reset() {
 	*x = VIPStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4907,7 +5008,7 @@ func (x *VIPStatus) String() string {
 func (*VIPStatus) ProtoMessage() {}
 
 func (x *VIPStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4920,7 +5021,7 @@ func (x *VIPStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VIPStatus.ProtoReflect.Descriptor instead.
 func (*VIPStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{62}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *VIPStatus) GetName() string {
@@ -4992,7 +5093,7 @@ type ARPStatus struct {
 
 func (x *ARPStatus) Reset() {
 	*x = ARPStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5004,7 +5105,7 @@ func (x *ARPStatus) String() string {
 func (*ARPStatus) ProtoMessage() {}
 
 func (x *ARPStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5017,7 +5118,7 @@ func (x *ARPStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ARPStatus.ProtoReflect.Descriptor instead.
 func (*ARPStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{63}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ARPStatus) GetHeld() bool {
@@ -5096,7 +5197,7 @@ type ARPAddress struct {
 
 func (x *ARPAddress) Reset() {
 	*x = ARPAddress{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5108,7 +5209,7 @@ func (x *ARPAddress) String() string {
 func (*ARPAddress) ProtoMessage() {}
 
 func (x *ARPAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5121,7 +5222,7 @@ func (x *ARPAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ARPAddress.ProtoReflect.Descriptor instead.
 func (*ARPAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{64}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ARPAddress) GetAddress() string {
@@ -5169,7 +5270,7 @@ type SessionStatus struct {
 
 func (x *SessionStatus) Reset() {
 	*x = SessionStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5181,7 +5282,7 @@ func (x *SessionStatus) String() string {
 func (*SessionStatus) ProtoMessage() {}
 
 func (x *SessionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5194,7 +5295,7 @@ func (x *SessionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStatus.ProtoReflect.Descriptor instead.
 func (*SessionStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{65}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SessionStatus) GetNeighbor() string {
@@ -5279,7 +5380,7 @@ type BFDStatus struct {
 
 func (x *BFDStatus) Reset() {
 	*x = BFDStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5291,7 +5392,7 @@ func (x *BFDStatus) String() string {
 func (*BFDStatus) ProtoMessage() {}
 
 func (x *BFDStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5304,7 +5405,7 @@ func (x *BFDStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BFDStatus.ProtoReflect.Descriptor instead.
 func (*BFDStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{66}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *BFDStatus) GetState() string {
@@ -5409,7 +5510,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5421,7 +5522,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5434,7 +5535,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{67}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Announcement) GetVip() string {
@@ -5539,7 +5640,7 @@ type RoutingRequest struct {
 
 func (x *RoutingRequest) Reset() {
 	*x = RoutingRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5551,7 +5652,7 @@ func (x *RoutingRequest) String() string {
 func (*RoutingRequest) ProtoMessage() {}
 
 func (x *RoutingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5564,7 +5665,7 @@ func (x *RoutingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutingRequest.ProtoReflect.Descriptor instead.
 func (*RoutingRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{68}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RoutingRequest) GetNode() string {
@@ -5619,7 +5720,7 @@ type RoutingResponse struct {
 
 func (x *RoutingResponse) Reset() {
 	*x = RoutingResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5631,7 +5732,7 @@ func (x *RoutingResponse) String() string {
 func (*RoutingResponse) ProtoMessage() {}
 
 func (x *RoutingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5644,7 +5745,7 @@ func (x *RoutingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutingResponse.ProtoReflect.Descriptor instead.
 func (*RoutingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{69}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RoutingResponse) GetNodes() []*NodeRoutingResponse {
@@ -5675,7 +5776,7 @@ type NodeRoutingResponse struct {
 
 func (x *NodeRoutingResponse) Reset() {
 	*x = NodeRoutingResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5687,7 +5788,7 @@ func (x *NodeRoutingResponse) String() string {
 func (*NodeRoutingResponse) ProtoMessage() {}
 
 func (x *NodeRoutingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5700,7 +5801,7 @@ func (x *NodeRoutingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRoutingResponse.ProtoReflect.Descriptor instead.
 func (*NodeRoutingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{70}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *NodeRoutingResponse) GetNode() string {
@@ -5751,7 +5852,7 @@ type BriefRouting struct {
 
 func (x *BriefRouting) Reset() {
 	*x = BriefRouting{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5763,7 +5864,7 @@ func (x *BriefRouting) String() string {
 func (*BriefRouting) ProtoMessage() {}
 
 func (x *BriefRouting) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5776,7 +5877,7 @@ func (x *BriefRouting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BriefRouting.ProtoReflect.Descriptor instead.
 func (*BriefRouting) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{71}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *BriefRouting) GetNeighbors() []string {
@@ -5809,7 +5910,7 @@ type Reasons struct {
 
 func (x *Reasons) Reset() {
 	*x = Reasons{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5821,7 +5922,7 @@ func (x *Reasons) String() string {
 func (*Reasons) ProtoMessage() {}
 
 func (x *Reasons) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5834,7 +5935,7 @@ func (x *Reasons) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reasons.ProtoReflect.Descriptor instead.
 func (*Reasons) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{72}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Reasons) GetReasons() []*Reason {
@@ -5858,7 +5959,7 @@ type AddressRoutes struct {
 
 func (x *AddressRoutes) Reset() {
 	*x = AddressRoutes{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5870,7 +5971,7 @@ func (x *AddressRoutes) String() string {
 func (*AddressRoutes) ProtoMessage() {}
 
 func (x *AddressRoutes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5883,7 +5984,7 @@ func (x *AddressRoutes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressRoutes.ProtoReflect.Descriptor instead.
 func (*AddressRoutes) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{73}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *AddressRoutes) GetVip() string {
@@ -5940,7 +6041,7 @@ type ListenerStatus struct {
 
 func (x *ListenerStatus) Reset() {
 	*x = ListenerStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5952,7 +6053,7 @@ func (x *ListenerStatus) String() string {
 func (*ListenerStatus) ProtoMessage() {}
 
 func (x *ListenerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5965,7 +6066,7 @@ func (x *ListenerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenerStatus.ProtoReflect.Descriptor instead.
 func (*ListenerStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{74}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ListenerStatus) GetName() string {
@@ -6056,7 +6157,7 @@ type PoolStatus struct {
 
 func (x *PoolStatus) Reset() {
 	*x = PoolStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6068,7 +6169,7 @@ func (x *PoolStatus) String() string {
 func (*PoolStatus) ProtoMessage() {}
 
 func (x *PoolStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6081,7 +6182,7 @@ func (x *PoolStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolStatus.ProtoReflect.Descriptor instead.
 func (*PoolStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{75}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *PoolStatus) GetName() string {
@@ -6134,7 +6235,7 @@ type ServerStatus struct {
 
 func (x *ServerStatus) Reset() {
 	*x = ServerStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6146,7 +6247,7 @@ func (x *ServerStatus) String() string {
 func (*ServerStatus) ProtoMessage() {}
 
 func (x *ServerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6159,7 +6260,7 @@ func (x *ServerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerStatus.ProtoReflect.Descriptor instead.
 func (*ServerStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{76}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ServerStatus) GetName() string {
@@ -6309,7 +6410,7 @@ type ServerAddress struct {
 
 func (x *ServerAddress) Reset() {
 	*x = ServerAddress{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6321,7 +6422,7 @@ func (x *ServerAddress) String() string {
 func (*ServerAddress) ProtoMessage() {}
 
 func (x *ServerAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6334,7 +6435,7 @@ func (x *ServerAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerAddress.ProtoReflect.Descriptor instead.
 func (*ServerAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{77}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ServerAddress) GetAddress() string {
@@ -6381,14 +6482,14 @@ func (x *ServerAddress) GetConnections() uint64 {
 
 type ExplainRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Vip           string                 `protobuf:"bytes,1,opt,name=vip,proto3" json:"vip,omitempty"`
+	Vip           string                 `protobuf:"bytes,1,opt,name=vip,proto3" json:"vip,omitempty"` // its name, or one of its addresses
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6400,7 +6501,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6413,7 +6514,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{78}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ExplainRequest) GetVip() string {
@@ -6426,13 +6527,16 @@ func (x *ExplainRequest) GetVip() string {
 type ExplainResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Nodes         []*NodeExplanation     `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	Vip           string                 `protobuf:"bytes,2,opt,name=vip,proto3" json:"vip,omitempty"`               // its name
+	Services      []string               `protobuf:"bytes,3,rep,name=services,proto3" json:"services,omitempty"`     // the Kubernetes Services behind it, as CLUSTER/NAMESPACE/NAME
+	Kubernetes    []*KubernetesStatus    `protobuf:"bytes,4,rep,name=kubernetes,proto3" json:"kubernetes,omitempty"` // their clusters
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6444,7 +6548,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6457,12 +6561,33 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{79}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ExplainResponse) GetNodes() []*NodeExplanation {
 	if x != nil {
 		return x.Nodes
+	}
+	return nil
+}
+
+func (x *ExplainResponse) GetVip() string {
+	if x != nil {
+		return x.Vip
+	}
+	return ""
+}
+
+func (x *ExplainResponse) GetServices() []string {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
+func (x *ExplainResponse) GetKubernetes() []*KubernetesStatus {
+	if x != nil {
+		return x.Kubernetes
 	}
 	return nil
 }
@@ -6482,7 +6607,7 @@ type NodeExplanation struct {
 
 func (x *NodeExplanation) Reset() {
 	*x = NodeExplanation{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6494,7 +6619,7 @@ func (x *NodeExplanation) String() string {
 func (*NodeExplanation) ProtoMessage() {}
 
 func (x *NodeExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6507,7 +6632,7 @@ func (x *NodeExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeExplanation.ProtoReflect.Descriptor instead.
 func (*NodeExplanation) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{80}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *NodeExplanation) GetNode() string {
@@ -6585,7 +6710,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6597,7 +6722,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6610,7 +6735,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{81}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Member) GetName() string {
@@ -6742,7 +6867,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6754,7 +6879,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6767,7 +6892,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{82}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *MembersRequest) GetProblems() bool {
@@ -6793,7 +6918,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6805,7 +6930,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6818,7 +6943,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{83}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -6837,7 +6962,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6849,7 +6974,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6862,7 +6987,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{84}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *CreateTokenRequest) GetTtl() *durationpb.Duration {
@@ -6883,7 +7008,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6895,7 +7020,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6908,7 +7033,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{85}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -6945,7 +7070,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6957,7 +7082,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6970,7 +7095,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{86}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RemoveMemberRequest) GetName() string {
@@ -7006,7 +7131,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7018,7 +7143,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7031,7 +7156,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{87}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RemoveMemberResponse) GetPending() string {
@@ -7056,7 +7181,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7068,7 +7193,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7081,7 +7206,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{88}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{89}
 }
 
 type ListOperatorsResponse struct {
@@ -7094,7 +7219,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7106,7 +7231,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7119,7 +7244,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{89}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ListOperatorsResponse) GetCertificates() []*OperatorCertificate {
@@ -7151,7 +7276,7 @@ type OperatorCertificate struct {
 
 func (x *OperatorCertificate) Reset() {
 	*x = OperatorCertificate{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7163,7 +7288,7 @@ func (x *OperatorCertificate) String() string {
 func (*OperatorCertificate) ProtoMessage() {}
 
 func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7176,7 +7301,7 @@ func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCertificate.ProtoReflect.Descriptor instead.
 func (*OperatorCertificate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{90}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *OperatorCertificate) GetSerial() string {
@@ -7231,7 +7356,7 @@ type RevokeOperatorRequest struct {
 
 func (x *RevokeOperatorRequest) Reset() {
 	*x = RevokeOperatorRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7243,7 +7368,7 @@ func (x *RevokeOperatorRequest) String() string {
 func (*RevokeOperatorRequest) ProtoMessage() {}
 
 func (x *RevokeOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7256,7 +7381,7 @@ func (x *RevokeOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeOperatorRequest.ProtoReflect.Descriptor instead.
 func (*RevokeOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{91}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *RevokeOperatorRequest) GetName() string {
@@ -7281,7 +7406,7 @@ type RevokeOperatorResponse struct {
 
 func (x *RevokeOperatorResponse) Reset() {
 	*x = RevokeOperatorResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7293,7 +7418,7 @@ func (x *RevokeOperatorResponse) String() string {
 func (*RevokeOperatorResponse) ProtoMessage() {}
 
 func (x *RevokeOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7306,7 +7431,7 @@ func (x *RevokeOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeOperatorResponse.ProtoReflect.Descriptor instead.
 func (*RevokeOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{92}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{93}
 }
 
 type SealRequest struct {
@@ -7319,7 +7444,7 @@ type SealRequest struct {
 
 func (x *SealRequest) Reset() {
 	*x = SealRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7331,7 +7456,7 @@ func (x *SealRequest) String() string {
 func (*SealRequest) ProtoMessage() {}
 
 func (x *SealRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7344,7 +7469,7 @@ func (x *SealRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealRequest.ProtoReflect.Descriptor instead.
 func (*SealRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{93}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *SealRequest) GetValue() string {
@@ -7370,7 +7495,7 @@ type SealResponse struct {
 
 func (x *SealResponse) Reset() {
 	*x = SealResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7382,7 +7507,7 @@ func (x *SealResponse) String() string {
 func (*SealResponse) ProtoMessage() {}
 
 func (x *SealResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7395,7 +7520,7 @@ func (x *SealResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealResponse.ProtoReflect.Descriptor instead.
 func (*SealResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{94}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *SealResponse) GetSealed() string {
@@ -7416,7 +7541,7 @@ type RotateRequest struct {
 
 func (x *RotateRequest) Reset() {
 	*x = RotateRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7428,7 +7553,7 @@ func (x *RotateRequest) String() string {
 func (*RotateRequest) ProtoMessage() {}
 
 func (x *RotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7441,7 +7566,7 @@ func (x *RotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRequest.ProtoReflect.Descriptor instead.
 func (*RotateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{95}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *RotateRequest) GetSecret() string {
@@ -7479,7 +7604,7 @@ type RotateResponse struct {
 
 func (x *RotateResponse) Reset() {
 	*x = RotateResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7491,7 +7616,7 @@ func (x *RotateResponse) String() string {
 func (*RotateResponse) ProtoMessage() {}
 
 func (x *RotateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7504,7 +7629,7 @@ func (x *RotateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateResponse.ProtoReflect.Descriptor instead.
 func (*RotateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{96}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *RotateResponse) GetId() string {
@@ -7553,7 +7678,7 @@ type RotationMember struct {
 
 func (x *RotationMember) Reset() {
 	*x = RotationMember{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7565,7 +7690,7 @@ func (x *RotationMember) String() string {
 func (*RotationMember) ProtoMessage() {}
 
 func (x *RotationMember) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7578,7 +7703,7 @@ func (x *RotationMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotationMember.ProtoReflect.Descriptor instead.
 func (*RotationMember) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{97}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *RotationMember) GetName() string {
@@ -7615,7 +7740,7 @@ type CreateAPITokenRequest struct {
 
 func (x *CreateAPITokenRequest) Reset() {
 	*x = CreateAPITokenRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7627,7 +7752,7 @@ func (x *CreateAPITokenRequest) String() string {
 func (*CreateAPITokenRequest) ProtoMessage() {}
 
 func (x *CreateAPITokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7640,7 +7765,7 @@ func (x *CreateAPITokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAPITokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateAPITokenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{98}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *CreateAPITokenRequest) GetRole() string {
@@ -7688,7 +7813,7 @@ type CreateAPITokenResponse struct {
 
 func (x *CreateAPITokenResponse) Reset() {
 	*x = CreateAPITokenResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7700,7 +7825,7 @@ func (x *CreateAPITokenResponse) String() string {
 func (*CreateAPITokenResponse) ProtoMessage() {}
 
 func (x *CreateAPITokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7713,7 +7838,7 @@ func (x *CreateAPITokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAPITokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateAPITokenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{99}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *CreateAPITokenResponse) GetToken() string {
@@ -7738,7 +7863,7 @@ type ListAPITokensRequest struct {
 
 func (x *ListAPITokensRequest) Reset() {
 	*x = ListAPITokensRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7750,7 +7875,7 @@ func (x *ListAPITokensRequest) String() string {
 func (*ListAPITokensRequest) ProtoMessage() {}
 
 func (x *ListAPITokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7763,7 +7888,7 @@ func (x *ListAPITokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAPITokensRequest.ProtoReflect.Descriptor instead.
 func (*ListAPITokensRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{100}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{101}
 }
 
 type ListAPITokensResponse struct {
@@ -7775,7 +7900,7 @@ type ListAPITokensResponse struct {
 
 func (x *ListAPITokensResponse) Reset() {
 	*x = ListAPITokensResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7787,7 +7912,7 @@ func (x *ListAPITokensResponse) String() string {
 func (*ListAPITokensResponse) ProtoMessage() {}
 
 func (x *ListAPITokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7800,7 +7925,7 @@ func (x *ListAPITokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAPITokensResponse.ProtoReflect.Descriptor instead.
 func (*ListAPITokensResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{101}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ListAPITokensResponse) GetTokens() []*APIToken {
@@ -7829,7 +7954,7 @@ type APIToken struct {
 
 func (x *APIToken) Reset() {
 	*x = APIToken{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7841,7 +7966,7 @@ func (x *APIToken) String() string {
 func (*APIToken) ProtoMessage() {}
 
 func (x *APIToken) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7854,7 +7979,7 @@ func (x *APIToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use APIToken.ProtoReflect.Descriptor instead.
 func (*APIToken) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{102}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *APIToken) GetName() string {
@@ -7936,7 +8061,7 @@ type RevokeAPITokenRequest struct {
 
 func (x *RevokeAPITokenRequest) Reset() {
 	*x = RevokeAPITokenRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7948,7 +8073,7 @@ func (x *RevokeAPITokenRequest) String() string {
 func (*RevokeAPITokenRequest) ProtoMessage() {}
 
 func (x *RevokeAPITokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7961,7 +8086,7 @@ func (x *RevokeAPITokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeAPITokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeAPITokenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{103}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *RevokeAPITokenRequest) GetName() string {
@@ -7979,7 +8104,7 @@ type RevokeAPITokenResponse struct {
 
 func (x *RevokeAPITokenResponse) Reset() {
 	*x = RevokeAPITokenResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7991,7 +8116,7 @@ func (x *RevokeAPITokenResponse) String() string {
 func (*RevokeAPITokenResponse) ProtoMessage() {}
 
 func (x *RevokeAPITokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8004,7 +8129,7 @@ func (x *RevokeAPITokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeAPITokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeAPITokenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{104}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{105}
 }
 
 type DrainRequest struct {
@@ -8019,7 +8144,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8031,7 +8156,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8044,7 +8169,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{105}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *DrainRequest) GetDeadline() *durationpb.Duration {
@@ -8090,7 +8215,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8102,7 +8227,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8115,7 +8240,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{106}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *DrainResponse) GetFinished() int32 {
@@ -8179,7 +8304,7 @@ type ExplainRemovalRequest struct {
 
 func (x *ExplainRemovalRequest) Reset() {
 	*x = ExplainRemovalRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8191,7 +8316,7 @@ func (x *ExplainRemovalRequest) String() string {
 func (*ExplainRemovalRequest) ProtoMessage() {}
 
 func (x *ExplainRemovalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8204,7 +8329,7 @@ func (x *ExplainRemovalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRemovalRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRemovalRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{107}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ExplainRemovalRequest) GetNode() string {
@@ -8241,7 +8366,7 @@ type ExplainRemovalResponse struct {
 
 func (x *ExplainRemovalResponse) Reset() {
 	*x = ExplainRemovalResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8253,7 +8378,7 @@ func (x *ExplainRemovalResponse) String() string {
 func (*ExplainRemovalResponse) ProtoMessage() {}
 
 func (x *ExplainRemovalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8266,7 +8391,7 @@ func (x *ExplainRemovalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRemovalResponse.ProtoReflect.Descriptor instead.
 func (*ExplainRemovalResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{108}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ExplainRemovalResponse) GetOutage() *Outage {
@@ -8300,7 +8425,7 @@ type UndrainRequest struct {
 
 func (x *UndrainRequest) Reset() {
 	*x = UndrainRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8312,7 +8437,7 @@ func (x *UndrainRequest) String() string {
 func (*UndrainRequest) ProtoMessage() {}
 
 func (x *UndrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8325,7 +8450,7 @@ func (x *UndrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndrainRequest.ProtoReflect.Descriptor instead.
 func (*UndrainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{109}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *UndrainRequest) GetOnlyTemporary() bool {
@@ -8350,7 +8475,7 @@ type UndrainResponse struct {
 
 func (x *UndrainResponse) Reset() {
 	*x = UndrainResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8362,7 +8487,7 @@ func (x *UndrainResponse) String() string {
 func (*UndrainResponse) ProtoMessage() {}
 
 func (x *UndrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8375,7 +8500,7 @@ func (x *UndrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndrainResponse.ProtoReflect.Descriptor instead.
 func (*UndrainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{110}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{111}
 }
 
 type RegisterRequest struct {
@@ -8389,7 +8514,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8401,7 +8526,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8414,7 +8539,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{111}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *RegisterRequest) GetName() string {
@@ -8446,7 +8571,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8458,7 +8583,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8471,7 +8596,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{112}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{113}
 }
 
 type ListServersRequest struct {
@@ -8489,7 +8614,7 @@ type ListServersRequest struct {
 
 func (x *ListServersRequest) Reset() {
 	*x = ListServersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8501,7 +8626,7 @@ func (x *ListServersRequest) String() string {
 func (*ListServersRequest) ProtoMessage() {}
 
 func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8514,7 +8639,7 @@ func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersRequest.ProtoReflect.Descriptor instead.
 func (*ListServersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{113}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ListServersRequest) GetPool() string {
@@ -8564,7 +8689,7 @@ type ListServersResponse struct {
 
 func (x *ListServersResponse) Reset() {
 	*x = ListServersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8576,7 +8701,7 @@ func (x *ListServersResponse) String() string {
 func (*ListServersResponse) ProtoMessage() {}
 
 func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8589,7 +8714,7 @@ func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersResponse.ProtoReflect.Descriptor instead.
 func (*ListServersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{114}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ListServersResponse) GetServers() []*Server {
@@ -8640,7 +8765,7 @@ type Server struct {
 
 func (x *Server) Reset() {
 	*x = Server{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8652,7 +8777,7 @@ func (x *Server) String() string {
 func (*Server) ProtoMessage() {}
 
 func (x *Server) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8665,7 +8790,7 @@ func (x *Server) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Server.ProtoReflect.Descriptor instead.
 func (*Server) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{115}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Server) GetId() string {
@@ -8756,7 +8881,7 @@ type ServerOnNode struct {
 
 func (x *ServerOnNode) Reset() {
 	*x = ServerOnNode{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8768,7 +8893,7 @@ func (x *ServerOnNode) String() string {
 func (*ServerOnNode) ProtoMessage() {}
 
 func (x *ServerOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8781,7 +8906,7 @@ func (x *ServerOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerOnNode.ProtoReflect.Descriptor instead.
 func (*ServerOnNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{116}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ServerOnNode) GetNode() string {
@@ -8808,7 +8933,7 @@ type Unasked struct {
 
 func (x *Unasked) Reset() {
 	*x = Unasked{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8820,7 +8945,7 @@ func (x *Unasked) String() string {
 func (*Unasked) ProtoMessage() {}
 
 func (x *Unasked) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8833,7 +8958,7 @@ func (x *Unasked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unasked.ProtoReflect.Descriptor instead.
 func (*Unasked) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{117}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *Unasked) GetNode() string {
@@ -8869,7 +8994,7 @@ type OperateServersRequest struct {
 
 func (x *OperateServersRequest) Reset() {
 	*x = OperateServersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8881,7 +9006,7 @@ func (x *OperateServersRequest) String() string {
 func (*OperateServersRequest) ProtoMessage() {}
 
 func (x *OperateServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8894,7 +9019,7 @@ func (x *OperateServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperateServersRequest.ProtoReflect.Descriptor instead.
 func (*OperateServersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{118}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *OperateServersRequest) GetServers() []string {
@@ -8988,7 +9113,7 @@ type OperateServersResponse struct {
 
 func (x *OperateServersResponse) Reset() {
 	*x = OperateServersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9000,7 +9125,7 @@ func (x *OperateServersResponse) String() string {
 func (*OperateServersResponse) ProtoMessage() {}
 
 func (x *OperateServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9013,7 +9138,7 @@ func (x *OperateServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperateServersResponse.ProtoReflect.Descriptor instead.
 func (*OperateServersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{119}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *OperateServersResponse) GetRevision() uint64 {
@@ -9069,7 +9194,7 @@ type UnhealthyServer struct {
 
 func (x *UnhealthyServer) Reset() {
 	*x = UnhealthyServer{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9081,7 +9206,7 @@ func (x *UnhealthyServer) String() string {
 func (*UnhealthyServer) ProtoMessage() {}
 
 func (x *UnhealthyServer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9094,7 +9219,7 @@ func (x *UnhealthyServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnhealthyServer.ProtoReflect.Descriptor instead.
 func (*UnhealthyServer) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{120}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *UnhealthyServer) GetServer() string {
@@ -9127,7 +9252,7 @@ type WaitAppliedRequest struct {
 
 func (x *WaitAppliedRequest) Reset() {
 	*x = WaitAppliedRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9139,7 +9264,7 @@ func (x *WaitAppliedRequest) String() string {
 func (*WaitAppliedRequest) ProtoMessage() {}
 
 func (x *WaitAppliedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9152,7 +9277,7 @@ func (x *WaitAppliedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitAppliedRequest.ProtoReflect.Descriptor instead.
 func (*WaitAppliedRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{121}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *WaitAppliedRequest) GetRevision() uint64 {
@@ -9166,14 +9291,15 @@ type WaitAppliedResponse struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ApplyError      string                 `protobuf:"bytes,2,opt,name=apply_error,json=applyError,proto3" json:"apply_error,omitempty"`
 	AppliedRevision uint64                 `protobuf:"varint,3,opt,name=applied_revision,json=appliedRevision,proto3" json:"applied_revision,omitempty"`
-	OwnerErrors     map[string]string      `protobuf:"bytes,4,rep,name=owner_errors,json=ownerErrors,proto3" json:"owner_errors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // why the node runs the revision without the parts of these owners
+	OwnerErrors     map[string]string      `protobuf:"bytes,4,rep,name=owner_errors,json=ownerErrors,proto3" json:"owner_errors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`          // why the node runs the revision without the parts of these owners
+	ListenerErrors  map[string]string      `protobuf:"bytes,5,rep,name=listener_errors,json=listenerErrors,proto3" json:"listener_errors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // why it leaves out these listeners of Kubernetes Services
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *WaitAppliedResponse) Reset() {
 	*x = WaitAppliedResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9185,7 +9311,7 @@ func (x *WaitAppliedResponse) String() string {
 func (*WaitAppliedResponse) ProtoMessage() {}
 
 func (x *WaitAppliedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9198,7 +9324,7 @@ func (x *WaitAppliedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitAppliedResponse.ProtoReflect.Descriptor instead.
 func (*WaitAppliedResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{122}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *WaitAppliedResponse) GetApplyError() string {
@@ -9222,6 +9348,13 @@ func (x *WaitAppliedResponse) GetOwnerErrors() map[string]string {
 	return nil
 }
 
+func (x *WaitAppliedResponse) GetListenerErrors() map[string]string {
+	if x != nil {
+		return x.ListenerErrors
+	}
+	return nil
+}
+
 type SubmitRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Command       []byte                 `protobuf:"bytes,1,opt,name=command,proto3" json:"command,omitempty"` // cluster/fsm's encoding
@@ -9231,7 +9364,7 @@ type SubmitRequest struct {
 
 func (x *SubmitRequest) Reset() {
 	*x = SubmitRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9243,7 +9376,7 @@ func (x *SubmitRequest) String() string {
 func (*SubmitRequest) ProtoMessage() {}
 
 func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9256,7 +9389,7 @@ func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitRequest.ProtoReflect.Descriptor instead.
 func (*SubmitRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{123}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *SubmitRequest) GetCommand() []byte {
@@ -9276,7 +9409,7 @@ type SubmitResponse struct {
 
 func (x *SubmitResponse) Reset() {
 	*x = SubmitResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9288,7 +9421,7 @@ func (x *SubmitResponse) String() string {
 func (*SubmitResponse) ProtoMessage() {}
 
 func (x *SubmitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9301,7 +9434,7 @@ func (x *SubmitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitResponse.ProtoReflect.Descriptor instead.
 func (*SubmitResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{124}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *SubmitResponse) GetIndex() uint64 {
@@ -9326,7 +9459,7 @@ type BuildRequest struct {
 
 func (x *BuildRequest) Reset() {
 	*x = BuildRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9338,7 +9471,7 @@ func (x *BuildRequest) String() string {
 func (*BuildRequest) ProtoMessage() {}
 
 func (x *BuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9351,7 +9484,7 @@ func (x *BuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildRequest.ProtoReflect.Descriptor instead.
 func (*BuildRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{125}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{126}
 }
 
 type BuildResponse struct {
@@ -9363,7 +9496,7 @@ type BuildResponse struct {
 
 func (x *BuildResponse) Reset() {
 	*x = BuildResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9375,7 +9508,7 @@ func (x *BuildResponse) String() string {
 func (*BuildResponse) ProtoMessage() {}
 
 func (x *BuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9388,7 +9521,7 @@ func (x *BuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildResponse.ProtoReflect.Descriptor instead.
 func (*BuildResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{126}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *BuildResponse) GetReads() []string {
@@ -9408,7 +9541,7 @@ type StandingRequest struct {
 
 func (x *StandingRequest) Reset() {
 	*x = StandingRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9420,7 +9553,7 @@ func (x *StandingRequest) String() string {
 func (*StandingRequest) ProtoMessage() {}
 
 func (x *StandingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9433,7 +9566,7 @@ func (x *StandingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingRequest.ProtoReflect.Descriptor instead.
 func (*StandingRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{127}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *StandingRequest) GetTerm() uint64 {
@@ -9463,7 +9596,7 @@ type StandingResponse struct {
 
 func (x *StandingResponse) Reset() {
 	*x = StandingResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9475,7 +9608,7 @@ func (x *StandingResponse) String() string {
 func (*StandingResponse) ProtoMessage() {}
 
 func (x *StandingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9488,7 +9621,7 @@ func (x *StandingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingResponse.ProtoReflect.Descriptor instead.
 func (*StandingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{128}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *StandingResponse) GetLeftBehind() bool {
@@ -9522,7 +9655,7 @@ type KnownCertificates struct {
 
 func (x *KnownCertificates) Reset() {
 	*x = KnownCertificates{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9534,7 +9667,7 @@ func (x *KnownCertificates) String() string {
 func (*KnownCertificates) ProtoMessage() {}
 
 func (x *KnownCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9547,7 +9680,7 @@ func (x *KnownCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownCertificates.ProtoReflect.Descriptor instead.
 func (*KnownCertificates) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{129}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *KnownCertificates) GetNodes() map[string]string {
@@ -9572,7 +9705,7 @@ type ShareCertificatesRequest struct {
 
 func (x *ShareCertificatesRequest) Reset() {
 	*x = ShareCertificatesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9584,7 +9717,7 @@ func (x *ShareCertificatesRequest) String() string {
 func (*ShareCertificatesRequest) ProtoMessage() {}
 
 func (x *ShareCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9597,7 +9730,7 @@ func (x *ShareCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ShareCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{130}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{131}
 }
 
 type ShareCertificatesResponse struct {
@@ -9608,7 +9741,7 @@ type ShareCertificatesResponse struct {
 
 func (x *ShareCertificatesResponse) Reset() {
 	*x = ShareCertificatesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9620,7 +9753,7 @@ func (x *ShareCertificatesResponse) String() string {
 func (*ShareCertificatesResponse) ProtoMessage() {}
 
 func (x *ShareCertificatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9633,7 +9766,7 @@ func (x *ShareCertificatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareCertificatesResponse.ProtoReflect.Descriptor instead.
 func (*ShareCertificatesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{131}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{132}
 }
 
 type VouchRequest struct {
@@ -9647,7 +9780,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9659,7 +9792,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9672,7 +9805,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{132}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *VouchRequest) GetName() string {
@@ -9705,7 +9838,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9717,7 +9850,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9730,7 +9863,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{133}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *VouchResponse) GetMember() bool {
@@ -9751,7 +9884,7 @@ type ExpelRequest struct {
 
 func (x *ExpelRequest) Reset() {
 	*x = ExpelRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9763,7 +9896,7 @@ func (x *ExpelRequest) String() string {
 func (*ExpelRequest) ProtoMessage() {}
 
 func (x *ExpelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9776,7 +9909,7 @@ func (x *ExpelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpelRequest.ProtoReflect.Descriptor instead.
 func (*ExpelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{134}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ExpelRequest) GetName() string {
@@ -9809,7 +9942,7 @@ type ExpelResponse struct {
 
 func (x *ExpelResponse) Reset() {
 	*x = ExpelResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9821,7 +9954,7 @@ func (x *ExpelResponse) String() string {
 func (*ExpelResponse) ProtoMessage() {}
 
 func (x *ExpelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9834,7 +9967,7 @@ func (x *ExpelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpelResponse.ProtoReflect.Descriptor instead.
 func (*ExpelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{135}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ExpelResponse) GetVoteOnly() bool {
@@ -9858,7 +9991,7 @@ type DrillFault struct {
 
 func (x *DrillFault) Reset() {
 	*x = DrillFault{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9870,7 +10003,7 @@ func (x *DrillFault) String() string {
 func (*DrillFault) ProtoMessage() {}
 
 func (x *DrillFault) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9883,7 +10016,7 @@ func (x *DrillFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillFault.ProtoReflect.Descriptor instead.
 func (*DrillFault) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{136}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *DrillFault) GetKind() string {
@@ -9938,7 +10071,7 @@ type BeginDrillRequest struct {
 
 func (x *BeginDrillRequest) Reset() {
 	*x = BeginDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9950,7 +10083,7 @@ func (x *BeginDrillRequest) String() string {
 func (*BeginDrillRequest) ProtoMessage() {}
 
 func (x *BeginDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9963,7 +10096,7 @@ func (x *BeginDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginDrillRequest.ProtoReflect.Descriptor instead.
 func (*BeginDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{137}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *BeginDrillRequest) GetDrill() string {
@@ -10040,7 +10173,7 @@ type BeginDrillResponse struct {
 
 func (x *BeginDrillResponse) Reset() {
 	*x = BeginDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10052,7 +10185,7 @@ func (x *BeginDrillResponse) String() string {
 func (*BeginDrillResponse) ProtoMessage() {}
 
 func (x *BeginDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10065,7 +10198,7 @@ func (x *BeginDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginDrillResponse.ProtoReflect.Descriptor instead.
 func (*BeginDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{138}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *BeginDrillResponse) GetId() string {
@@ -10104,7 +10237,7 @@ type Guard struct {
 
 func (x *Guard) Reset() {
 	*x = Guard{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10116,7 +10249,7 @@ func (x *Guard) String() string {
 func (*Guard) ProtoMessage() {}
 
 func (x *Guard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10129,7 +10262,7 @@ func (x *Guard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guard.ProtoReflect.Descriptor instead.
 func (*Guard) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{139}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *Guard) GetCode() string {
@@ -10184,7 +10317,7 @@ type RenewDrillRequest struct {
 
 func (x *RenewDrillRequest) Reset() {
 	*x = RenewDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10196,7 +10329,7 @@ func (x *RenewDrillRequest) String() string {
 func (*RenewDrillRequest) ProtoMessage() {}
 
 func (x *RenewDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10209,7 +10342,7 @@ func (x *RenewDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDrillRequest.ProtoReflect.Descriptor instead.
 func (*RenewDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{140}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *RenewDrillRequest) GetId() string {
@@ -10235,7 +10368,7 @@ type RenewDrillResponse struct {
 
 func (x *RenewDrillResponse) Reset() {
 	*x = RenewDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10247,7 +10380,7 @@ func (x *RenewDrillResponse) String() string {
 func (*RenewDrillResponse) ProtoMessage() {}
 
 func (x *RenewDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10260,7 +10393,7 @@ func (x *RenewDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDrillResponse.ProtoReflect.Descriptor instead.
 func (*RenewDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{141}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *RenewDrillResponse) GetExpires() *timestamppb.Timestamp {
@@ -10279,7 +10412,7 @@ type EndDrillRequest struct {
 
 func (x *EndDrillRequest) Reset() {
 	*x = EndDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10291,7 +10424,7 @@ func (x *EndDrillRequest) String() string {
 func (*EndDrillRequest) ProtoMessage() {}
 
 func (x *EndDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10304,7 +10437,7 @@ func (x *EndDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndDrillRequest.ProtoReflect.Descriptor instead.
 func (*EndDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{142}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *EndDrillRequest) GetId() string {
@@ -10327,7 +10460,7 @@ type EndDrillResponse struct {
 
 func (x *EndDrillResponse) Reset() {
 	*x = EndDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10339,7 +10472,7 @@ func (x *EndDrillResponse) String() string {
 func (*EndDrillResponse) ProtoMessage() {}
 
 func (x *EndDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10352,7 +10485,7 @@ func (x *EndDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndDrillResponse.ProtoReflect.Descriptor instead.
 func (*EndDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{143}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *EndDrillResponse) GetDrill() string {
@@ -10401,7 +10534,7 @@ type InjectFaultRequest struct {
 
 func (x *InjectFaultRequest) Reset() {
 	*x = InjectFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10413,7 +10546,7 @@ func (x *InjectFaultRequest) String() string {
 func (*InjectFaultRequest) ProtoMessage() {}
 
 func (x *InjectFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10426,7 +10559,7 @@ func (x *InjectFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InjectFaultRequest.ProtoReflect.Descriptor instead.
 func (*InjectFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{144}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *InjectFaultRequest) GetDrill() string {
@@ -10461,7 +10594,7 @@ type RenewFaultRequest struct {
 
 func (x *RenewFaultRequest) Reset() {
 	*x = RenewFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10473,7 +10606,7 @@ func (x *RenewFaultRequest) String() string {
 func (*RenewFaultRequest) ProtoMessage() {}
 
 func (x *RenewFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10486,7 +10619,7 @@ func (x *RenewFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewFaultRequest.ProtoReflect.Descriptor instead.
 func (*RenewFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{145}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *RenewFaultRequest) GetDrill() string {
@@ -10520,7 +10653,7 @@ type RevertFaultRequest struct {
 
 func (x *RevertFaultRequest) Reset() {
 	*x = RevertFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10532,7 +10665,7 @@ func (x *RevertFaultRequest) String() string {
 func (*RevertFaultRequest) ProtoMessage() {}
 
 func (x *RevertFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10545,7 +10678,7 @@ func (x *RevertFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertFaultRequest.ProtoReflect.Descriptor instead.
 func (*RevertFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{146}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *RevertFaultRequest) GetDrill() string {
@@ -10571,7 +10704,7 @@ type ListFaultsRequest struct {
 
 func (x *ListFaultsRequest) Reset() {
 	*x = ListFaultsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10583,7 +10716,7 @@ func (x *ListFaultsRequest) String() string {
 func (*ListFaultsRequest) ProtoMessage() {}
 
 func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10596,7 +10729,7 @@ func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{147}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ListFaultsRequest) GetNode() string {
@@ -10620,7 +10753,7 @@ type ListFaultsResponse struct {
 
 func (x *ListFaultsResponse) Reset() {
 	*x = ListFaultsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10632,7 +10765,7 @@ func (x *ListFaultsResponse) String() string {
 func (*ListFaultsResponse) ProtoMessage() {}
 
 func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10645,7 +10778,7 @@ func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{148}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ListFaultsResponse) GetFaults() []*FaultStatus {
@@ -10713,7 +10846,7 @@ type FaultStatus struct {
 
 func (x *FaultStatus) Reset() {
 	*x = FaultStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10725,7 +10858,7 @@ func (x *FaultStatus) String() string {
 func (*FaultStatus) ProtoMessage() {}
 
 func (x *FaultStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10738,7 +10871,7 @@ func (x *FaultStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FaultStatus.ProtoReflect.Descriptor instead.
 func (*FaultStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{149}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *FaultStatus) GetNode() string {
@@ -10853,7 +10986,7 @@ type NodeFaultRequest struct {
 
 func (x *NodeFaultRequest) Reset() {
 	*x = NodeFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10865,7 +10998,7 @@ func (x *NodeFaultRequest) String() string {
 func (*NodeFaultRequest) ProtoMessage() {}
 
 func (x *NodeFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10878,7 +11011,7 @@ func (x *NodeFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFaultRequest.ProtoReflect.Descriptor instead.
 func (*NodeFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{150}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *NodeFaultRequest) GetInject() *InjectFaultRequest {
@@ -10929,7 +11062,7 @@ type DenyRequest struct {
 
 func (x *DenyRequest) Reset() {
 	*x = DenyRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10941,7 +11074,7 @@ func (x *DenyRequest) String() string {
 func (*DenyRequest) ProtoMessage() {}
 
 func (x *DenyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10954,7 +11087,7 @@ func (x *DenyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyRequest.ProtoReflect.Descriptor instead.
 func (*DenyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{151}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *DenyRequest) GetClients() []string {
@@ -11001,7 +11134,7 @@ type DenyResponse struct {
 
 func (x *DenyResponse) Reset() {
 	*x = DenyResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11013,7 +11146,7 @@ func (x *DenyResponse) String() string {
 func (*DenyResponse) ProtoMessage() {}
 
 func (x *DenyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11026,7 +11159,7 @@ func (x *DenyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyResponse.ProtoReflect.Descriptor instead.
 func (*DenyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{152}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *DenyResponse) GetDenials() []*Denial {
@@ -11045,7 +11178,7 @@ type AllowRequest struct {
 
 func (x *AllowRequest) Reset() {
 	*x = AllowRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11057,7 +11190,7 @@ func (x *AllowRequest) String() string {
 func (*AllowRequest) ProtoMessage() {}
 
 func (x *AllowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11070,7 +11203,7 @@ func (x *AllowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowRequest.ProtoReflect.Descriptor instead.
 func (*AllowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{153}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *AllowRequest) GetClients() []string {
@@ -11089,7 +11222,7 @@ type AllowResponse struct {
 
 func (x *AllowResponse) Reset() {
 	*x = AllowResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11101,7 +11234,7 @@ func (x *AllowResponse) String() string {
 func (*AllowResponse) ProtoMessage() {}
 
 func (x *AllowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11114,7 +11247,7 @@ func (x *AllowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowResponse.ProtoReflect.Descriptor instead.
 func (*AllowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{154}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *AllowResponse) GetEnded() []*Denial {
@@ -11132,7 +11265,7 @@ type ListDeniedRequest struct {
 
 func (x *ListDeniedRequest) Reset() {
 	*x = ListDeniedRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11144,7 +11277,7 @@ func (x *ListDeniedRequest) String() string {
 func (*ListDeniedRequest) ProtoMessage() {}
 
 func (x *ListDeniedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11157,7 +11290,7 @@ func (x *ListDeniedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeniedRequest.ProtoReflect.Descriptor instead.
 func (*ListDeniedRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{155}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{156}
 }
 
 type ListDeniedResponse struct {
@@ -11169,7 +11302,7 @@ type ListDeniedResponse struct {
 
 func (x *ListDeniedResponse) Reset() {
 	*x = ListDeniedResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11181,7 +11314,7 @@ func (x *ListDeniedResponse) String() string {
 func (*ListDeniedResponse) ProtoMessage() {}
 
 func (x *ListDeniedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11194,7 +11327,7 @@ func (x *ListDeniedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeniedResponse.ProtoReflect.Descriptor instead.
 func (*ListDeniedResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{156}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ListDeniedResponse) GetDenials() []*Denial {
@@ -11219,7 +11352,7 @@ type Denial struct {
 
 func (x *Denial) Reset() {
 	*x = Denial{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11231,7 +11364,7 @@ func (x *Denial) String() string {
 func (*Denial) ProtoMessage() {}
 
 func (x *Denial) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11244,7 +11377,7 @@ func (x *Denial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denial.ProtoReflect.Descriptor instead.
 func (*Denial) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{157}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *Denial) GetClients() string {
@@ -11305,7 +11438,7 @@ type ConnectionsRequest struct {
 
 func (x *ConnectionsRequest) Reset() {
 	*x = ConnectionsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11317,7 +11450,7 @@ func (x *ConnectionsRequest) String() string {
 func (*ConnectionsRequest) ProtoMessage() {}
 
 func (x *ConnectionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11330,7 +11463,7 @@ func (x *ConnectionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionsRequest.ProtoReflect.Descriptor instead.
 func (*ConnectionsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{158}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ConnectionsRequest) GetClient() string {
@@ -11394,7 +11527,7 @@ type ConnectionsResponse struct {
 
 func (x *ConnectionsResponse) Reset() {
 	*x = ConnectionsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11406,7 +11539,7 @@ func (x *ConnectionsResponse) String() string {
 func (*ConnectionsResponse) ProtoMessage() {}
 
 func (x *ConnectionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11419,7 +11552,7 @@ func (x *ConnectionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionsResponse.ProtoReflect.Descriptor instead.
 func (*ConnectionsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{159}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ConnectionsResponse) GetConnections() []*Connection {
@@ -11477,7 +11610,7 @@ type Connection struct {
 
 func (x *Connection) Reset() {
 	*x = Connection{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11489,7 +11622,7 @@ func (x *Connection) String() string {
 func (*Connection) ProtoMessage() {}
 
 func (x *Connection) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11502,7 +11635,7 @@ func (x *Connection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Connection.ProtoReflect.Descriptor instead.
 func (*Connection) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{160}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *Connection) GetNode() string {
@@ -11637,7 +11770,7 @@ type UnlistedConnections struct {
 
 func (x *UnlistedConnections) Reset() {
 	*x = UnlistedConnections{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11649,7 +11782,7 @@ func (x *UnlistedConnections) String() string {
 func (*UnlistedConnections) ProtoMessage() {}
 
 func (x *UnlistedConnections) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11662,7 +11795,7 @@ func (x *UnlistedConnections) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlistedConnections.ProtoReflect.Descriptor instead.
 func (*UnlistedConnections) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{161}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *UnlistedConnections) GetNode() string {
@@ -11705,7 +11838,7 @@ type TopClientsRequest struct {
 
 func (x *TopClientsRequest) Reset() {
 	*x = TopClientsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11717,7 +11850,7 @@ func (x *TopClientsRequest) String() string {
 func (*TopClientsRequest) ProtoMessage() {}
 
 func (x *TopClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11730,7 +11863,7 @@ func (x *TopClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopClientsRequest.ProtoReflect.Descriptor instead.
 func (*TopClientsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{162}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *TopClientsRequest) GetNode() string {
@@ -11771,7 +11904,7 @@ type TopClientsResponse struct {
 
 func (x *TopClientsResponse) Reset() {
 	*x = TopClientsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11783,7 +11916,7 @@ func (x *TopClientsResponse) String() string {
 func (*TopClientsResponse) ProtoMessage() {}
 
 func (x *TopClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11796,7 +11929,7 @@ func (x *TopClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopClientsResponse.ProtoReflect.Descriptor instead.
 func (*TopClientsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{163}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *TopClientsResponse) GetClients() []*ClientLoad {
@@ -11822,7 +11955,7 @@ type NodeClientsResponse struct {
 
 func (x *NodeClientsResponse) Reset() {
 	*x = NodeClientsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11834,7 +11967,7 @@ func (x *NodeClientsResponse) String() string {
 func (*NodeClientsResponse) ProtoMessage() {}
 
 func (x *NodeClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11847,7 +11980,7 @@ func (x *NodeClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeClientsResponse.ProtoReflect.Descriptor instead.
 func (*NodeClientsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{164}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *NodeClientsResponse) GetClients() []*ClientLoad {
@@ -11872,7 +12005,7 @@ type ClientLoad struct {
 
 func (x *ClientLoad) Reset() {
 	*x = ClientLoad{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11884,7 +12017,7 @@ func (x *ClientLoad) String() string {
 func (*ClientLoad) ProtoMessage() {}
 
 func (x *ClientLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11897,7 +12030,7 @@ func (x *ClientLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientLoad.ProtoReflect.Descriptor instead.
 func (*ClientLoad) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{165}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ClientLoad) GetClient() string {
@@ -11963,7 +12096,7 @@ type ActivityRequest struct {
 
 func (x *ActivityRequest) Reset() {
 	*x = ActivityRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11975,7 +12108,7 @@ func (x *ActivityRequest) String() string {
 func (*ActivityRequest) ProtoMessage() {}
 
 func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11988,7 +12121,7 @@ func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityRequest.ProtoReflect.Descriptor instead.
 func (*ActivityRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{166}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ActivityRequest) GetNode() string {
@@ -12065,7 +12198,7 @@ type ActivityResponse struct {
 
 func (x *ActivityResponse) Reset() {
 	*x = ActivityResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12077,7 +12210,7 @@ func (x *ActivityResponse) String() string {
 func (*ActivityResponse) ProtoMessage() {}
 
 func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12090,7 +12223,7 @@ func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityResponse.ProtoReflect.Descriptor instead.
 func (*ActivityResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{167}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *ActivityResponse) GetActivities() []*Activity {
@@ -12129,7 +12262,7 @@ type Activity struct {
 
 func (x *Activity) Reset() {
 	*x = Activity{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12141,7 +12274,7 @@ func (x *Activity) String() string {
 func (*Activity) ProtoMessage() {}
 
 func (x *Activity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12154,7 +12287,7 @@ func (x *Activity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Activity.ProtoReflect.Descriptor instead.
 func (*Activity) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{168}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *Activity) GetName() string {
@@ -12199,7 +12332,7 @@ type NodeFigures struct {
 
 func (x *NodeFigures) Reset() {
 	*x = NodeFigures{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12211,7 +12344,7 @@ func (x *NodeFigures) String() string {
 func (*NodeFigures) ProtoMessage() {}
 
 func (x *NodeFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12224,7 +12357,7 @@ func (x *NodeFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFigures.ProtoReflect.Descriptor instead.
 func (*NodeFigures) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{169}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *NodeFigures) GetNode() string {
@@ -12273,7 +12406,7 @@ type ActivityMoment struct {
 
 func (x *ActivityMoment) Reset() {
 	*x = ActivityMoment{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12285,7 +12418,7 @@ func (x *ActivityMoment) String() string {
 func (*ActivityMoment) ProtoMessage() {}
 
 func (x *ActivityMoment) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12298,7 +12431,7 @@ func (x *ActivityMoment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityMoment.ProtoReflect.Descriptor instead.
 func (*ActivityMoment) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{170}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ActivityMoment) GetTime() *timestamppb.Timestamp {
@@ -12348,7 +12481,7 @@ type ActivityFigures struct {
 
 func (x *ActivityFigures) Reset() {
 	*x = ActivityFigures{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12360,7 +12493,7 @@ func (x *ActivityFigures) String() string {
 func (*ActivityFigures) ProtoMessage() {}
 
 func (x *ActivityFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12373,7 +12506,7 @@ func (x *ActivityFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityFigures.ProtoReflect.Descriptor instead.
 func (*ActivityFigures) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{171}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ActivityFigures) GetRequests() float64 {
@@ -12465,7 +12598,7 @@ type NodeActivityResponse struct {
 
 func (x *NodeActivityResponse) Reset() {
 	*x = NodeActivityResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12477,7 +12610,7 @@ func (x *NodeActivityResponse) String() string {
 func (*NodeActivityResponse) ProtoMessage() {}
 
 func (x *NodeActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12490,7 +12623,7 @@ func (x *NodeActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivityResponse.ProtoReflect.Descriptor instead.
 func (*NodeActivityResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{172}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *NodeActivityResponse) GetLasted() *durationpb.Duration {
@@ -12531,7 +12664,7 @@ type ActivitySpan struct {
 
 func (x *ActivitySpan) Reset() {
 	*x = ActivitySpan{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12543,7 +12676,7 @@ func (x *ActivitySpan) String() string {
 func (*ActivitySpan) ProtoMessage() {}
 
 func (x *ActivitySpan) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12556,7 +12689,7 @@ func (x *ActivitySpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivitySpan.ProtoReflect.Descriptor instead.
 func (*ActivitySpan) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{173}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *ActivitySpan) GetTime() *timestamppb.Timestamp {
@@ -12588,7 +12721,7 @@ type NodeActivity struct {
 
 func (x *NodeActivity) Reset() {
 	*x = NodeActivity{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12600,7 +12733,7 @@ func (x *NodeActivity) String() string {
 func (*NodeActivity) ProtoMessage() {}
 
 func (x *NodeActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12613,7 +12746,7 @@ func (x *NodeActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivity.ProtoReflect.Descriptor instead.
 func (*NodeActivity) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{174}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *NodeActivity) GetName() string {
@@ -12681,7 +12814,7 @@ type ActivityCounts struct {
 
 func (x *ActivityCounts) Reset() {
 	*x = ActivityCounts{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12693,7 +12826,7 @@ func (x *ActivityCounts) String() string {
 func (*ActivityCounts) ProtoMessage() {}
 
 func (x *ActivityCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12706,7 +12839,7 @@ func (x *ActivityCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityCounts.ProtoReflect.Descriptor instead.
 func (*ActivityCounts) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{175}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *ActivityCounts) GetRequests() uint64 {
@@ -12775,7 +12908,7 @@ type ListCachesRequest struct {
 
 func (x *ListCachesRequest) Reset() {
 	*x = ListCachesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12787,7 +12920,7 @@ func (x *ListCachesRequest) String() string {
 func (*ListCachesRequest) ProtoMessage() {}
 
 func (x *ListCachesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12800,7 +12933,7 @@ func (x *ListCachesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCachesRequest.ProtoReflect.Descriptor instead.
 func (*ListCachesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{176}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *ListCachesRequest) GetNode() string {
@@ -12827,7 +12960,7 @@ type ListCachesResponse struct {
 
 func (x *ListCachesResponse) Reset() {
 	*x = ListCachesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12839,7 +12972,7 @@ func (x *ListCachesResponse) String() string {
 func (*ListCachesResponse) ProtoMessage() {}
 
 func (x *ListCachesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12852,7 +12985,7 @@ func (x *ListCachesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCachesResponse.ProtoReflect.Descriptor instead.
 func (*ListCachesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{177}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *ListCachesResponse) GetNodes() []*NodeCachesResponse {
@@ -12879,7 +13012,7 @@ type NodeCachesResponse struct {
 
 func (x *NodeCachesResponse) Reset() {
 	*x = NodeCachesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12891,7 +13024,7 @@ func (x *NodeCachesResponse) String() string {
 func (*NodeCachesResponse) ProtoMessage() {}
 
 func (x *NodeCachesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12904,7 +13037,7 @@ func (x *NodeCachesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCachesResponse.ProtoReflect.Descriptor instead.
 func (*NodeCachesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{178}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *NodeCachesResponse) GetNode() string {
@@ -12938,7 +13071,7 @@ type CacheStatus struct {
 
 func (x *CacheStatus) Reset() {
 	*x = CacheStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12950,7 +13083,7 @@ func (x *CacheStatus) String() string {
 func (*CacheStatus) ProtoMessage() {}
 
 func (x *CacheStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12963,7 +13096,7 @@ func (x *CacheStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheStatus.ProtoReflect.Descriptor instead.
 func (*CacheStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{179}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *CacheStatus) GetListener() string {
@@ -13020,7 +13153,7 @@ type WAFReportRequest struct {
 
 func (x *WAFReportRequest) Reset() {
 	*x = WAFReportRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13032,7 +13165,7 @@ func (x *WAFReportRequest) String() string {
 func (*WAFReportRequest) ProtoMessage() {}
 
 func (x *WAFReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13045,7 +13178,7 @@ func (x *WAFReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFReportRequest.ProtoReflect.Descriptor instead.
 func (*WAFReportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{180}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *WAFReportRequest) GetNode() string {
@@ -13079,7 +13212,7 @@ type WAFReportResponse struct {
 
 func (x *WAFReportResponse) Reset() {
 	*x = WAFReportResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13091,7 +13224,7 @@ func (x *WAFReportResponse) String() string {
 func (*WAFReportResponse) ProtoMessage() {}
 
 func (x *WAFReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13104,7 +13237,7 @@ func (x *WAFReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFReportResponse.ProtoReflect.Descriptor instead.
 func (*WAFReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{181}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *WAFReportResponse) GetNodes() []*NodeWAFReportResponse {
@@ -13132,7 +13265,7 @@ type NodeWAFReportResponse struct {
 
 func (x *NodeWAFReportResponse) Reset() {
 	*x = NodeWAFReportResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13144,7 +13277,7 @@ func (x *NodeWAFReportResponse) String() string {
 func (*NodeWAFReportResponse) ProtoMessage() {}
 
 func (x *NodeWAFReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13157,7 +13290,7 @@ func (x *NodeWAFReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeWAFReportResponse.ProtoReflect.Descriptor instead.
 func (*NodeWAFReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{182}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *NodeWAFReportResponse) GetNode() string {
@@ -13198,7 +13331,7 @@ type WAFFinding struct {
 
 func (x *WAFFinding) Reset() {
 	*x = WAFFinding{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13210,7 +13343,7 @@ func (x *WAFFinding) String() string {
 func (*WAFFinding) ProtoMessage() {}
 
 func (x *WAFFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13223,7 +13356,7 @@ func (x *WAFFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFFinding.ProtoReflect.Descriptor instead.
 func (*WAFFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{183}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *WAFFinding) GetListener() string {
@@ -13333,7 +13466,7 @@ type PurgeCacheRequest struct {
 
 func (x *PurgeCacheRequest) Reset() {
 	*x = PurgeCacheRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13345,7 +13478,7 @@ func (x *PurgeCacheRequest) String() string {
 func (*PurgeCacheRequest) ProtoMessage() {}
 
 func (x *PurgeCacheRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13358,7 +13491,7 @@ func (x *PurgeCacheRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeCacheRequest.ProtoReflect.Descriptor instead.
 func (*PurgeCacheRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{184}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *PurgeCacheRequest) GetListener() string {
@@ -13420,7 +13553,7 @@ type PurgeCacheResponse struct {
 
 func (x *PurgeCacheResponse) Reset() {
 	*x = PurgeCacheResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13432,7 +13565,7 @@ func (x *PurgeCacheResponse) String() string {
 func (*PurgeCacheResponse) ProtoMessage() {}
 
 func (x *PurgeCacheResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13445,7 +13578,7 @@ func (x *PurgeCacheResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeCacheResponse.ProtoReflect.Descriptor instead.
 func (*PurgeCacheResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{185}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *PurgeCacheResponse) GetNodes() []*NodePurgeResponse {
@@ -13473,7 +13606,7 @@ type NodePurgeResponse struct {
 
 func (x *NodePurgeResponse) Reset() {
 	*x = NodePurgeResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13485,7 +13618,7 @@ func (x *NodePurgeResponse) String() string {
 func (*NodePurgeResponse) ProtoMessage() {}
 
 func (x *NodePurgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13498,7 +13631,7 @@ func (x *NodePurgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePurgeResponse.ProtoReflect.Descriptor instead.
 func (*NodePurgeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{186}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *NodePurgeResponse) GetNode() string {
@@ -13540,7 +13673,7 @@ type ExplainPathRequest struct {
 
 func (x *ExplainPathRequest) Reset() {
 	*x = ExplainPathRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13552,7 +13685,7 @@ func (x *ExplainPathRequest) String() string {
 func (*ExplainPathRequest) ProtoMessage() {}
 
 func (x *ExplainPathRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13565,7 +13698,7 @@ func (x *ExplainPathRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPathRequest.ProtoReflect.Descriptor instead.
 func (*ExplainPathRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{187}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *ExplainPathRequest) GetUrl() string {
@@ -13627,7 +13760,7 @@ type ExplainPathResponse struct {
 
 func (x *ExplainPathResponse) Reset() {
 	*x = ExplainPathResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13639,7 +13772,7 @@ func (x *ExplainPathResponse) String() string {
 func (*ExplainPathResponse) ProtoMessage() {}
 
 func (x *ExplainPathResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13652,7 +13785,7 @@ func (x *ExplainPathResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPathResponse.ProtoReflect.Descriptor instead.
 func (*ExplainPathResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{188}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *ExplainPathResponse) GetNodes() []*PathExplanation {
@@ -13705,7 +13838,7 @@ type PathExplanation struct {
 
 func (x *PathExplanation) Reset() {
 	*x = PathExplanation{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13717,7 +13850,7 @@ func (x *PathExplanation) String() string {
 func (*PathExplanation) ProtoMessage() {}
 
 func (x *PathExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13730,7 +13863,7 @@ func (x *PathExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathExplanation.ProtoReflect.Descriptor instead.
 func (*PathExplanation) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{189}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *PathExplanation) GetNode() string {
@@ -13920,7 +14053,7 @@ type RouteLook struct {
 
 func (x *RouteLook) Reset() {
 	*x = RouteLook{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13932,7 +14065,7 @@ func (x *RouteLook) String() string {
 func (*RouteLook) ProtoMessage() {}
 
 func (x *RouteLook) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13945,7 +14078,7 @@ func (x *RouteLook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteLook.ProtoReflect.Descriptor instead.
 func (*RouteLook) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{190}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *RouteLook) GetRoute() string {
@@ -13982,7 +14115,7 @@ type StepLook struct {
 
 func (x *StepLook) Reset() {
 	*x = StepLook{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13994,7 +14127,7 @@ func (x *StepLook) String() string {
 func (*StepLook) ProtoMessage() {}
 
 func (x *StepLook) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14007,7 +14140,7 @@ func (x *StepLook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepLook.ProtoReflect.Descriptor instead.
 func (*StepLook) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{191}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *StepLook) GetStep() string {
@@ -14048,7 +14181,7 @@ type PathPool struct {
 
 func (x *PathPool) Reset() {
 	*x = PathPool{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14060,7 +14193,7 @@ func (x *PathPool) String() string {
 func (*PathPool) ProtoMessage() {}
 
 func (x *PathPool) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14073,7 +14206,7 @@ func (x *PathPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathPool.ProtoReflect.Descriptor instead.
 func (*PathPool) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{192}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *PathPool) GetPool() string {
@@ -14102,7 +14235,7 @@ type PathServer struct {
 
 func (x *PathServer) Reset() {
 	*x = PathServer{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14114,7 +14247,7 @@ func (x *PathServer) String() string {
 func (*PathServer) ProtoMessage() {}
 
 func (x *PathServer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14127,7 +14260,7 @@ func (x *PathServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathServer.ProtoReflect.Descriptor instead.
 func (*PathServer) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{193}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *PathServer) GetName() string {
@@ -14172,7 +14305,7 @@ type CompareRequestsRequest struct {
 
 func (x *CompareRequestsRequest) Reset() {
 	*x = CompareRequestsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14184,7 +14317,7 @@ func (x *CompareRequestsRequest) String() string {
 func (*CompareRequestsRequest) ProtoMessage() {}
 
 func (x *CompareRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14197,7 +14330,7 @@ func (x *CompareRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequestsRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{194}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *CompareRequestsRequest) GetFile() string {
@@ -14246,7 +14379,7 @@ type CompareRequestsResponse struct {
 
 func (x *CompareRequestsResponse) Reset() {
 	*x = CompareRequestsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14258,7 +14391,7 @@ func (x *CompareRequestsResponse) String() string {
 func (*CompareRequestsResponse) ProtoMessage() {}
 
 func (x *CompareRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14271,7 +14404,7 @@ func (x *CompareRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequestsResponse.ProtoReflect.Descriptor instead.
 func (*CompareRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{195}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *CompareRequestsResponse) GetMoves() []*RequestMove {
@@ -14313,7 +14446,7 @@ type RequestMove struct {
 
 func (x *RequestMove) Reset() {
 	*x = RequestMove{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[196]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14325,7 +14458,7 @@ func (x *RequestMove) String() string {
 func (*RequestMove) ProtoMessage() {}
 
 func (x *RequestMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[196]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14338,7 +14471,7 @@ func (x *RequestMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestMove.ProtoReflect.Descriptor instead.
 func (*RequestMove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{196}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *RequestMove) GetMethod() string {
@@ -14411,7 +14544,7 @@ type RequestDestination struct {
 
 func (x *RequestDestination) Reset() {
 	*x = RequestDestination{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[197]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14423,7 +14556,7 @@ func (x *RequestDestination) String() string {
 func (*RequestDestination) ProtoMessage() {}
 
 func (x *RequestDestination) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[197]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14436,7 +14569,7 @@ func (x *RequestDestination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestDestination.ProtoReflect.Descriptor instead.
 func (*RequestDestination) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{197}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *RequestDestination) GetListener() string {
@@ -14492,7 +14625,7 @@ type NodeRequestsRequest struct {
 
 func (x *NodeRequestsRequest) Reset() {
 	*x = NodeRequestsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[198]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14504,7 +14637,7 @@ func (x *NodeRequestsRequest) String() string {
 func (*NodeRequestsRequest) ProtoMessage() {}
 
 func (x *NodeRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[198]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14517,7 +14650,7 @@ func (x *NodeRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestsRequest.ProtoReflect.Descriptor instead.
 func (*NodeRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{198}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *NodeRequestsRequest) GetNode() string {
@@ -14551,7 +14684,7 @@ type NodeRequestsResponse struct {
 
 func (x *NodeRequestsResponse) Reset() {
 	*x = NodeRequestsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[199]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14563,7 +14696,7 @@ func (x *NodeRequestsResponse) String() string {
 func (*NodeRequestsResponse) ProtoMessage() {}
 
 func (x *NodeRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[199]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14576,7 +14709,7 @@ func (x *NodeRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestsResponse.ProtoReflect.Descriptor instead.
 func (*NodeRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{199}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *NodeRequestsResponse) GetMoves() []*RequestMove {
@@ -14916,7 +15049,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\bdocument\x18\x03 \x01(\fR\bdocument\x12\x14\n" +
 	"\x05owner\x18\x04 \x01(\tR\x05owner\"%\n" +
 	"\rStatusRequest\x12\x14\n" +
-	"\x05owner\x18\x01 \x01(\tR\x05owner\"\xcc\x02\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\"\x89\x03\n" +
 	"\x0eStatusResponse\x121\n" +
 	"\x04node\x18\x01 \x01(\v2\x1d.pharos.v1.NodeStatusResponseR\x04node\x12+\n" +
 	"\amembers\x18\x02 \x03(\v2\x11.pharos.v1.MemberR\amembers\x12\x16\n" +
@@ -14926,7 +15059,18 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\bregistry\x18\x06 \x01(\v2\x19.pharos.v1.RegistryStatusR\bregistry\x123\n" +
 	"\fowner_trials\x18\n" +
 	" \x03(\v2\x10.pharos.v1.TrialR\vownerTrials\x12\x14\n" +
-	"\x05owner\x18\a \x01(\tR\x05owner\"\x14\n" +
+	"\x05owner\x18\a \x01(\tR\x05owner\x12;\n" +
+	"\n" +
+	"kubernetes\x18\v \x03(\v2\x1b.pharos.v1.KubernetesStatusR\n" +
+	"kubernetes\"\xdc\x01\n" +
+	"\x10KubernetesStatus\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\acurrent\x18\x02 \x01(\bR\acurrent\x12\x18\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\x12.\n" +
+	"\x04read\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04read\x12\x1a\n" +
+	"\bservices\x18\x05 \x01(\x05R\bservices\x12\x18\n" +
+	"\apending\x18\x06 \x01(\x05R\apending\x12\x1a\n" +
+	"\bproblems\x18\a \x03(\tR\bproblems\"\x14\n" +
 	"\x12GetRegistryRequest\"\xda\x01\n" +
 	"\x0eRegistryStatus\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\tR\x04mode\x12.\n" +
@@ -15179,9 +15323,14 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\tin_flight\x18\x05 \x01(\x03R\binFlight\x12 \n" +
 	"\vconnections\x18\x06 \x01(\x04R\vconnections\"\"\n" +
 	"\x0eExplainRequest\x12\x10\n" +
-	"\x03vip\x18\x01 \x01(\tR\x03vip\"C\n" +
+	"\x03vip\x18\x01 \x01(\tR\x03vip\"\xae\x01\n" +
 	"\x0fExplainResponse\x120\n" +
-	"\x05nodes\x18\x01 \x03(\v2\x1a.pharos.v1.NodeExplanationR\x05nodes\"\xaa\x02\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x1a.pharos.v1.NodeExplanationR\x05nodes\x12\x10\n" +
+	"\x03vip\x18\x02 \x01(\tR\x03vip\x12\x1a\n" +
+	"\bservices\x18\x03 \x03(\tR\bservices\x12;\n" +
+	"\n" +
+	"kubernetes\x18\x04 \x03(\v2\x1b.pharos.v1.KubernetesStatusR\n" +
+	"kubernetes\"\xaa\x02\n" +
 	"\x0fNodeExplanation\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12&\n" +
 	"\x03vip\x18\x02 \x01(\v2\x14.pharos.v1.VIPStatusR\x03vip\x12\x14\n" +
@@ -15379,13 +15528,17 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\"6\n" +
 	"\x12WaitAppliedRequest\x12\x1a\n" +
-	"\brevision\x18\x02 \x01(\x04R\brevisionJ\x04\b\x01\x10\x02\"\xfb\x01\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevisionJ\x04\b\x01\x10\x02\"\x9b\x03\n" +
 	"\x13WaitAppliedResponse\x12\x1f\n" +
 	"\vapply_error\x18\x02 \x01(\tR\n" +
 	"applyError\x12)\n" +
 	"\x10applied_revision\x18\x03 \x01(\x04R\x0fappliedRevision\x12R\n" +
-	"\fowner_errors\x18\x04 \x03(\v2/.pharos.v1.WaitAppliedResponse.OwnerErrorsEntryR\vownerErrors\x1a>\n" +
+	"\fowner_errors\x18\x04 \x03(\v2/.pharos.v1.WaitAppliedResponse.OwnerErrorsEntryR\vownerErrors\x12[\n" +
+	"\x0flistener_errors\x18\x05 \x03(\v22.pharos.v1.WaitAppliedResponse.ListenerErrorsEntryR\x0elistenerErrors\x1a>\n" +
 	"\x10OwnerErrorsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
+	"\x13ListenerErrorsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x01\x10\x02\")\n" +
 	"\rSubmitRequest\x12\x18\n" +
@@ -15918,7 +16071,7 @@ func file_cluster_api_pharosv1_pharos_proto_rawDescGZIP() []byte {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescData
 }
 
-var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 205)
+var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 207)
 var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
 	(*Fault)(nil),                     // 0: pharos.v1.Fault
 	(*Faults)(nil),                    // 1: pharos.v1.Faults
@@ -15964,553 +16117,559 @@ var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
 	(*GetResponse)(nil),               // 41: pharos.v1.GetResponse
 	(*StatusRequest)(nil),             // 42: pharos.v1.StatusRequest
 	(*StatusResponse)(nil),            // 43: pharos.v1.StatusResponse
-	(*GetRegistryRequest)(nil),        // 44: pharos.v1.GetRegistryRequest
-	(*RegistryStatus)(nil),            // 45: pharos.v1.RegistryStatus
-	(*RegistryPool)(nil),              // 46: pharos.v1.RegistryPool
-	(*PoolChange)(nil),                // 47: pharos.v1.PoolChange
-	(*AcceptRemovalRequest)(nil),      // 48: pharos.v1.AcceptRemovalRequest
-	(*AcceptRemovalResponse)(nil),     // 49: pharos.v1.AcceptRemovalResponse
-	(*WatchRequest)(nil),              // 50: pharos.v1.WatchRequest
-	(*Event)(nil),                     // 51: pharos.v1.Event
-	(*NodeStatusRequest)(nil),         // 52: pharos.v1.NodeStatusRequest
-	(*NodeStatusResponse)(nil),        // 53: pharos.v1.NodeStatusResponse
-	(*CertificateStatus)(nil),         // 54: pharos.v1.CertificateStatus
-	(*ListCertificatesRequest)(nil),   // 55: pharos.v1.ListCertificatesRequest
-	(*ListCertificatesResponse)(nil),  // 56: pharos.v1.ListCertificatesResponse
-	(*RenewCertificateRequest)(nil),   // 57: pharos.v1.RenewCertificateRequest
-	(*RenewCertificateResponse)(nil),  // 58: pharos.v1.RenewCertificateResponse
-	(*SteeringStatus)(nil),            // 59: pharos.v1.SteeringStatus
-	(*SteeringNode)(nil),              // 60: pharos.v1.SteeringNode
-	(*Reason)(nil),                    // 61: pharos.v1.Reason
-	(*VIPStatus)(nil),                 // 62: pharos.v1.VIPStatus
-	(*ARPStatus)(nil),                 // 63: pharos.v1.ARPStatus
-	(*ARPAddress)(nil),                // 64: pharos.v1.ARPAddress
-	(*SessionStatus)(nil),             // 65: pharos.v1.SessionStatus
-	(*BFDStatus)(nil),                 // 66: pharos.v1.BFDStatus
-	(*Announcement)(nil),              // 67: pharos.v1.Announcement
-	(*RoutingRequest)(nil),            // 68: pharos.v1.RoutingRequest
-	(*RoutingResponse)(nil),           // 69: pharos.v1.RoutingResponse
-	(*NodeRoutingResponse)(nil),       // 70: pharos.v1.NodeRoutingResponse
-	(*BriefRouting)(nil),              // 71: pharos.v1.BriefRouting
-	(*Reasons)(nil),                   // 72: pharos.v1.Reasons
-	(*AddressRoutes)(nil),             // 73: pharos.v1.AddressRoutes
-	(*ListenerStatus)(nil),            // 74: pharos.v1.ListenerStatus
-	(*PoolStatus)(nil),                // 75: pharos.v1.PoolStatus
-	(*ServerStatus)(nil),              // 76: pharos.v1.ServerStatus
-	(*ServerAddress)(nil),             // 77: pharos.v1.ServerAddress
-	(*ExplainRequest)(nil),            // 78: pharos.v1.ExplainRequest
-	(*ExplainResponse)(nil),           // 79: pharos.v1.ExplainResponse
-	(*NodeExplanation)(nil),           // 80: pharos.v1.NodeExplanation
-	(*Member)(nil),                    // 81: pharos.v1.Member
-	(*MembersRequest)(nil),            // 82: pharos.v1.MembersRequest
-	(*MembersResponse)(nil),           // 83: pharos.v1.MembersResponse
-	(*CreateTokenRequest)(nil),        // 84: pharos.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),       // 85: pharos.v1.CreateTokenResponse
-	(*RemoveMemberRequest)(nil),       // 86: pharos.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),      // 87: pharos.v1.RemoveMemberResponse
-	(*ListOperatorsRequest)(nil),      // 88: pharos.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),     // 89: pharos.v1.ListOperatorsResponse
-	(*OperatorCertificate)(nil),       // 90: pharos.v1.OperatorCertificate
-	(*RevokeOperatorRequest)(nil),     // 91: pharos.v1.RevokeOperatorRequest
-	(*RevokeOperatorResponse)(nil),    // 92: pharos.v1.RevokeOperatorResponse
-	(*SealRequest)(nil),               // 93: pharos.v1.SealRequest
-	(*SealResponse)(nil),              // 94: pharos.v1.SealResponse
-	(*RotateRequest)(nil),             // 95: pharos.v1.RotateRequest
-	(*RotateResponse)(nil),            // 96: pharos.v1.RotateResponse
-	(*RotationMember)(nil),            // 97: pharos.v1.RotationMember
-	(*CreateAPITokenRequest)(nil),     // 98: pharos.v1.CreateAPITokenRequest
-	(*CreateAPITokenResponse)(nil),    // 99: pharos.v1.CreateAPITokenResponse
-	(*ListAPITokensRequest)(nil),      // 100: pharos.v1.ListAPITokensRequest
-	(*ListAPITokensResponse)(nil),     // 101: pharos.v1.ListAPITokensResponse
-	(*APIToken)(nil),                  // 102: pharos.v1.APIToken
-	(*RevokeAPITokenRequest)(nil),     // 103: pharos.v1.RevokeAPITokenRequest
-	(*RevokeAPITokenResponse)(nil),    // 104: pharos.v1.RevokeAPITokenResponse
-	(*DrainRequest)(nil),              // 105: pharos.v1.DrainRequest
-	(*DrainResponse)(nil),             // 106: pharos.v1.DrainResponse
-	(*ExplainRemovalRequest)(nil),     // 107: pharos.v1.ExplainRemovalRequest
-	(*ExplainRemovalResponse)(nil),    // 108: pharos.v1.ExplainRemovalResponse
-	(*UndrainRequest)(nil),            // 109: pharos.v1.UndrainRequest
-	(*UndrainResponse)(nil),           // 110: pharos.v1.UndrainResponse
-	(*RegisterRequest)(nil),           // 111: pharos.v1.RegisterRequest
-	(*RegisterResponse)(nil),          // 112: pharos.v1.RegisterResponse
-	(*ListServersRequest)(nil),        // 113: pharos.v1.ListServersRequest
-	(*ListServersResponse)(nil),       // 114: pharos.v1.ListServersResponse
-	(*Server)(nil),                    // 115: pharos.v1.Server
-	(*ServerOnNode)(nil),              // 116: pharos.v1.ServerOnNode
-	(*Unasked)(nil),                   // 117: pharos.v1.Unasked
-	(*OperateServersRequest)(nil),     // 118: pharos.v1.OperateServersRequest
-	(*OperateServersResponse)(nil),    // 119: pharos.v1.OperateServersResponse
-	(*UnhealthyServer)(nil),           // 120: pharos.v1.UnhealthyServer
-	(*WaitAppliedRequest)(nil),        // 121: pharos.v1.WaitAppliedRequest
-	(*WaitAppliedResponse)(nil),       // 122: pharos.v1.WaitAppliedResponse
-	(*SubmitRequest)(nil),             // 123: pharos.v1.SubmitRequest
-	(*SubmitResponse)(nil),            // 124: pharos.v1.SubmitResponse
-	(*BuildRequest)(nil),              // 125: pharos.v1.BuildRequest
-	(*BuildResponse)(nil),             // 126: pharos.v1.BuildResponse
-	(*StandingRequest)(nil),           // 127: pharos.v1.StandingRequest
-	(*StandingResponse)(nil),          // 128: pharos.v1.StandingResponse
-	(*KnownCertificates)(nil),         // 129: pharos.v1.KnownCertificates
-	(*ShareCertificatesRequest)(nil),  // 130: pharos.v1.ShareCertificatesRequest
-	(*ShareCertificatesResponse)(nil), // 131: pharos.v1.ShareCertificatesResponse
-	(*VouchRequest)(nil),              // 132: pharos.v1.VouchRequest
-	(*VouchResponse)(nil),             // 133: pharos.v1.VouchResponse
-	(*ExpelRequest)(nil),              // 134: pharos.v1.ExpelRequest
-	(*ExpelResponse)(nil),             // 135: pharos.v1.ExpelResponse
-	(*DrillFault)(nil),                // 136: pharos.v1.DrillFault
-	(*BeginDrillRequest)(nil),         // 137: pharos.v1.BeginDrillRequest
-	(*BeginDrillResponse)(nil),        // 138: pharos.v1.BeginDrillResponse
-	(*Guard)(nil),                     // 139: pharos.v1.Guard
-	(*RenewDrillRequest)(nil),         // 140: pharos.v1.RenewDrillRequest
-	(*RenewDrillResponse)(nil),        // 141: pharos.v1.RenewDrillResponse
-	(*EndDrillRequest)(nil),           // 142: pharos.v1.EndDrillRequest
-	(*EndDrillResponse)(nil),          // 143: pharos.v1.EndDrillResponse
-	(*InjectFaultRequest)(nil),        // 144: pharos.v1.InjectFaultRequest
-	(*RenewFaultRequest)(nil),         // 145: pharos.v1.RenewFaultRequest
-	(*RevertFaultRequest)(nil),        // 146: pharos.v1.RevertFaultRequest
-	(*ListFaultsRequest)(nil),         // 147: pharos.v1.ListFaultsRequest
-	(*ListFaultsResponse)(nil),        // 148: pharos.v1.ListFaultsResponse
-	(*FaultStatus)(nil),               // 149: pharos.v1.FaultStatus
-	(*NodeFaultRequest)(nil),          // 150: pharos.v1.NodeFaultRequest
-	(*DenyRequest)(nil),               // 151: pharos.v1.DenyRequest
-	(*DenyResponse)(nil),              // 152: pharos.v1.DenyResponse
-	(*AllowRequest)(nil),              // 153: pharos.v1.AllowRequest
-	(*AllowResponse)(nil),             // 154: pharos.v1.AllowResponse
-	(*ListDeniedRequest)(nil),         // 155: pharos.v1.ListDeniedRequest
-	(*ListDeniedResponse)(nil),        // 156: pharos.v1.ListDeniedResponse
-	(*Denial)(nil),                    // 157: pharos.v1.Denial
-	(*ConnectionsRequest)(nil),        // 158: pharos.v1.ConnectionsRequest
-	(*ConnectionsResponse)(nil),       // 159: pharos.v1.ConnectionsResponse
-	(*Connection)(nil),                // 160: pharos.v1.Connection
-	(*UnlistedConnections)(nil),       // 161: pharos.v1.UnlistedConnections
-	(*TopClientsRequest)(nil),         // 162: pharos.v1.TopClientsRequest
-	(*TopClientsResponse)(nil),        // 163: pharos.v1.TopClientsResponse
-	(*NodeClientsResponse)(nil),       // 164: pharos.v1.NodeClientsResponse
-	(*ClientLoad)(nil),                // 165: pharos.v1.ClientLoad
-	(*ActivityRequest)(nil),           // 166: pharos.v1.ActivityRequest
-	(*ActivityResponse)(nil),          // 167: pharos.v1.ActivityResponse
-	(*Activity)(nil),                  // 168: pharos.v1.Activity
-	(*NodeFigures)(nil),               // 169: pharos.v1.NodeFigures
-	(*ActivityMoment)(nil),            // 170: pharos.v1.ActivityMoment
-	(*ActivityFigures)(nil),           // 171: pharos.v1.ActivityFigures
-	(*NodeActivityResponse)(nil),      // 172: pharos.v1.NodeActivityResponse
-	(*ActivitySpan)(nil),              // 173: pharos.v1.ActivitySpan
-	(*NodeActivity)(nil),              // 174: pharos.v1.NodeActivity
-	(*ActivityCounts)(nil),            // 175: pharos.v1.ActivityCounts
-	(*ListCachesRequest)(nil),         // 176: pharos.v1.ListCachesRequest
-	(*ListCachesResponse)(nil),        // 177: pharos.v1.ListCachesResponse
-	(*NodeCachesResponse)(nil),        // 178: pharos.v1.NodeCachesResponse
-	(*CacheStatus)(nil),               // 179: pharos.v1.CacheStatus
-	(*WAFReportRequest)(nil),          // 180: pharos.v1.WAFReportRequest
-	(*WAFReportResponse)(nil),         // 181: pharos.v1.WAFReportResponse
-	(*NodeWAFReportResponse)(nil),     // 182: pharos.v1.NodeWAFReportResponse
-	(*WAFFinding)(nil),                // 183: pharos.v1.WAFFinding
-	(*PurgeCacheRequest)(nil),         // 184: pharos.v1.PurgeCacheRequest
-	(*PurgeCacheResponse)(nil),        // 185: pharos.v1.PurgeCacheResponse
-	(*NodePurgeResponse)(nil),         // 186: pharos.v1.NodePurgeResponse
-	(*ExplainPathRequest)(nil),        // 187: pharos.v1.ExplainPathRequest
-	(*ExplainPathResponse)(nil),       // 188: pharos.v1.ExplainPathResponse
-	(*PathExplanation)(nil),           // 189: pharos.v1.PathExplanation
-	(*RouteLook)(nil),                 // 190: pharos.v1.RouteLook
-	(*StepLook)(nil),                  // 191: pharos.v1.StepLook
-	(*PathPool)(nil),                  // 192: pharos.v1.PathPool
-	(*PathServer)(nil),                // 193: pharos.v1.PathServer
-	(*CompareRequestsRequest)(nil),    // 194: pharos.v1.CompareRequestsRequest
-	(*CompareRequestsResponse)(nil),   // 195: pharos.v1.CompareRequestsResponse
-	(*RequestMove)(nil),               // 196: pharos.v1.RequestMove
-	(*RequestDestination)(nil),        // 197: pharos.v1.RequestDestination
-	(*NodeRequestsRequest)(nil),       // 198: pharos.v1.NodeRequestsRequest
-	(*NodeRequestsResponse)(nil),      // 199: pharos.v1.NodeRequestsResponse
-	nil,                               // 200: pharos.v1.NodeAuditRequest.AfterEntry
-	nil,                               // 201: pharos.v1.NodeAuditResponse.LastEntry
-	nil,                               // 202: pharos.v1.NodeAuditResponse.LinesEntry
-	nil,                               // 203: pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
-	nil,                               // 204: pharos.v1.KnownCertificates.NodesEntry
-	(*durationpb.Duration)(nil),       // 205: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 206: google.protobuf.Timestamp
+	(*KubernetesStatus)(nil),          // 44: pharos.v1.KubernetesStatus
+	(*GetRegistryRequest)(nil),        // 45: pharos.v1.GetRegistryRequest
+	(*RegistryStatus)(nil),            // 46: pharos.v1.RegistryStatus
+	(*RegistryPool)(nil),              // 47: pharos.v1.RegistryPool
+	(*PoolChange)(nil),                // 48: pharos.v1.PoolChange
+	(*AcceptRemovalRequest)(nil),      // 49: pharos.v1.AcceptRemovalRequest
+	(*AcceptRemovalResponse)(nil),     // 50: pharos.v1.AcceptRemovalResponse
+	(*WatchRequest)(nil),              // 51: pharos.v1.WatchRequest
+	(*Event)(nil),                     // 52: pharos.v1.Event
+	(*NodeStatusRequest)(nil),         // 53: pharos.v1.NodeStatusRequest
+	(*NodeStatusResponse)(nil),        // 54: pharos.v1.NodeStatusResponse
+	(*CertificateStatus)(nil),         // 55: pharos.v1.CertificateStatus
+	(*ListCertificatesRequest)(nil),   // 56: pharos.v1.ListCertificatesRequest
+	(*ListCertificatesResponse)(nil),  // 57: pharos.v1.ListCertificatesResponse
+	(*RenewCertificateRequest)(nil),   // 58: pharos.v1.RenewCertificateRequest
+	(*RenewCertificateResponse)(nil),  // 59: pharos.v1.RenewCertificateResponse
+	(*SteeringStatus)(nil),            // 60: pharos.v1.SteeringStatus
+	(*SteeringNode)(nil),              // 61: pharos.v1.SteeringNode
+	(*Reason)(nil),                    // 62: pharos.v1.Reason
+	(*VIPStatus)(nil),                 // 63: pharos.v1.VIPStatus
+	(*ARPStatus)(nil),                 // 64: pharos.v1.ARPStatus
+	(*ARPAddress)(nil),                // 65: pharos.v1.ARPAddress
+	(*SessionStatus)(nil),             // 66: pharos.v1.SessionStatus
+	(*BFDStatus)(nil),                 // 67: pharos.v1.BFDStatus
+	(*Announcement)(nil),              // 68: pharos.v1.Announcement
+	(*RoutingRequest)(nil),            // 69: pharos.v1.RoutingRequest
+	(*RoutingResponse)(nil),           // 70: pharos.v1.RoutingResponse
+	(*NodeRoutingResponse)(nil),       // 71: pharos.v1.NodeRoutingResponse
+	(*BriefRouting)(nil),              // 72: pharos.v1.BriefRouting
+	(*Reasons)(nil),                   // 73: pharos.v1.Reasons
+	(*AddressRoutes)(nil),             // 74: pharos.v1.AddressRoutes
+	(*ListenerStatus)(nil),            // 75: pharos.v1.ListenerStatus
+	(*PoolStatus)(nil),                // 76: pharos.v1.PoolStatus
+	(*ServerStatus)(nil),              // 77: pharos.v1.ServerStatus
+	(*ServerAddress)(nil),             // 78: pharos.v1.ServerAddress
+	(*ExplainRequest)(nil),            // 79: pharos.v1.ExplainRequest
+	(*ExplainResponse)(nil),           // 80: pharos.v1.ExplainResponse
+	(*NodeExplanation)(nil),           // 81: pharos.v1.NodeExplanation
+	(*Member)(nil),                    // 82: pharos.v1.Member
+	(*MembersRequest)(nil),            // 83: pharos.v1.MembersRequest
+	(*MembersResponse)(nil),           // 84: pharos.v1.MembersResponse
+	(*CreateTokenRequest)(nil),        // 85: pharos.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),       // 86: pharos.v1.CreateTokenResponse
+	(*RemoveMemberRequest)(nil),       // 87: pharos.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),      // 88: pharos.v1.RemoveMemberResponse
+	(*ListOperatorsRequest)(nil),      // 89: pharos.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),     // 90: pharos.v1.ListOperatorsResponse
+	(*OperatorCertificate)(nil),       // 91: pharos.v1.OperatorCertificate
+	(*RevokeOperatorRequest)(nil),     // 92: pharos.v1.RevokeOperatorRequest
+	(*RevokeOperatorResponse)(nil),    // 93: pharos.v1.RevokeOperatorResponse
+	(*SealRequest)(nil),               // 94: pharos.v1.SealRequest
+	(*SealResponse)(nil),              // 95: pharos.v1.SealResponse
+	(*RotateRequest)(nil),             // 96: pharos.v1.RotateRequest
+	(*RotateResponse)(nil),            // 97: pharos.v1.RotateResponse
+	(*RotationMember)(nil),            // 98: pharos.v1.RotationMember
+	(*CreateAPITokenRequest)(nil),     // 99: pharos.v1.CreateAPITokenRequest
+	(*CreateAPITokenResponse)(nil),    // 100: pharos.v1.CreateAPITokenResponse
+	(*ListAPITokensRequest)(nil),      // 101: pharos.v1.ListAPITokensRequest
+	(*ListAPITokensResponse)(nil),     // 102: pharos.v1.ListAPITokensResponse
+	(*APIToken)(nil),                  // 103: pharos.v1.APIToken
+	(*RevokeAPITokenRequest)(nil),     // 104: pharos.v1.RevokeAPITokenRequest
+	(*RevokeAPITokenResponse)(nil),    // 105: pharos.v1.RevokeAPITokenResponse
+	(*DrainRequest)(nil),              // 106: pharos.v1.DrainRequest
+	(*DrainResponse)(nil),             // 107: pharos.v1.DrainResponse
+	(*ExplainRemovalRequest)(nil),     // 108: pharos.v1.ExplainRemovalRequest
+	(*ExplainRemovalResponse)(nil),    // 109: pharos.v1.ExplainRemovalResponse
+	(*UndrainRequest)(nil),            // 110: pharos.v1.UndrainRequest
+	(*UndrainResponse)(nil),           // 111: pharos.v1.UndrainResponse
+	(*RegisterRequest)(nil),           // 112: pharos.v1.RegisterRequest
+	(*RegisterResponse)(nil),          // 113: pharos.v1.RegisterResponse
+	(*ListServersRequest)(nil),        // 114: pharos.v1.ListServersRequest
+	(*ListServersResponse)(nil),       // 115: pharos.v1.ListServersResponse
+	(*Server)(nil),                    // 116: pharos.v1.Server
+	(*ServerOnNode)(nil),              // 117: pharos.v1.ServerOnNode
+	(*Unasked)(nil),                   // 118: pharos.v1.Unasked
+	(*OperateServersRequest)(nil),     // 119: pharos.v1.OperateServersRequest
+	(*OperateServersResponse)(nil),    // 120: pharos.v1.OperateServersResponse
+	(*UnhealthyServer)(nil),           // 121: pharos.v1.UnhealthyServer
+	(*WaitAppliedRequest)(nil),        // 122: pharos.v1.WaitAppliedRequest
+	(*WaitAppliedResponse)(nil),       // 123: pharos.v1.WaitAppliedResponse
+	(*SubmitRequest)(nil),             // 124: pharos.v1.SubmitRequest
+	(*SubmitResponse)(nil),            // 125: pharos.v1.SubmitResponse
+	(*BuildRequest)(nil),              // 126: pharos.v1.BuildRequest
+	(*BuildResponse)(nil),             // 127: pharos.v1.BuildResponse
+	(*StandingRequest)(nil),           // 128: pharos.v1.StandingRequest
+	(*StandingResponse)(nil),          // 129: pharos.v1.StandingResponse
+	(*KnownCertificates)(nil),         // 130: pharos.v1.KnownCertificates
+	(*ShareCertificatesRequest)(nil),  // 131: pharos.v1.ShareCertificatesRequest
+	(*ShareCertificatesResponse)(nil), // 132: pharos.v1.ShareCertificatesResponse
+	(*VouchRequest)(nil),              // 133: pharos.v1.VouchRequest
+	(*VouchResponse)(nil),             // 134: pharos.v1.VouchResponse
+	(*ExpelRequest)(nil),              // 135: pharos.v1.ExpelRequest
+	(*ExpelResponse)(nil),             // 136: pharos.v1.ExpelResponse
+	(*DrillFault)(nil),                // 137: pharos.v1.DrillFault
+	(*BeginDrillRequest)(nil),         // 138: pharos.v1.BeginDrillRequest
+	(*BeginDrillResponse)(nil),        // 139: pharos.v1.BeginDrillResponse
+	(*Guard)(nil),                     // 140: pharos.v1.Guard
+	(*RenewDrillRequest)(nil),         // 141: pharos.v1.RenewDrillRequest
+	(*RenewDrillResponse)(nil),        // 142: pharos.v1.RenewDrillResponse
+	(*EndDrillRequest)(nil),           // 143: pharos.v1.EndDrillRequest
+	(*EndDrillResponse)(nil),          // 144: pharos.v1.EndDrillResponse
+	(*InjectFaultRequest)(nil),        // 145: pharos.v1.InjectFaultRequest
+	(*RenewFaultRequest)(nil),         // 146: pharos.v1.RenewFaultRequest
+	(*RevertFaultRequest)(nil),        // 147: pharos.v1.RevertFaultRequest
+	(*ListFaultsRequest)(nil),         // 148: pharos.v1.ListFaultsRequest
+	(*ListFaultsResponse)(nil),        // 149: pharos.v1.ListFaultsResponse
+	(*FaultStatus)(nil),               // 150: pharos.v1.FaultStatus
+	(*NodeFaultRequest)(nil),          // 151: pharos.v1.NodeFaultRequest
+	(*DenyRequest)(nil),               // 152: pharos.v1.DenyRequest
+	(*DenyResponse)(nil),              // 153: pharos.v1.DenyResponse
+	(*AllowRequest)(nil),              // 154: pharos.v1.AllowRequest
+	(*AllowResponse)(nil),             // 155: pharos.v1.AllowResponse
+	(*ListDeniedRequest)(nil),         // 156: pharos.v1.ListDeniedRequest
+	(*ListDeniedResponse)(nil),        // 157: pharos.v1.ListDeniedResponse
+	(*Denial)(nil),                    // 158: pharos.v1.Denial
+	(*ConnectionsRequest)(nil),        // 159: pharos.v1.ConnectionsRequest
+	(*ConnectionsResponse)(nil),       // 160: pharos.v1.ConnectionsResponse
+	(*Connection)(nil),                // 161: pharos.v1.Connection
+	(*UnlistedConnections)(nil),       // 162: pharos.v1.UnlistedConnections
+	(*TopClientsRequest)(nil),         // 163: pharos.v1.TopClientsRequest
+	(*TopClientsResponse)(nil),        // 164: pharos.v1.TopClientsResponse
+	(*NodeClientsResponse)(nil),       // 165: pharos.v1.NodeClientsResponse
+	(*ClientLoad)(nil),                // 166: pharos.v1.ClientLoad
+	(*ActivityRequest)(nil),           // 167: pharos.v1.ActivityRequest
+	(*ActivityResponse)(nil),          // 168: pharos.v1.ActivityResponse
+	(*Activity)(nil),                  // 169: pharos.v1.Activity
+	(*NodeFigures)(nil),               // 170: pharos.v1.NodeFigures
+	(*ActivityMoment)(nil),            // 171: pharos.v1.ActivityMoment
+	(*ActivityFigures)(nil),           // 172: pharos.v1.ActivityFigures
+	(*NodeActivityResponse)(nil),      // 173: pharos.v1.NodeActivityResponse
+	(*ActivitySpan)(nil),              // 174: pharos.v1.ActivitySpan
+	(*NodeActivity)(nil),              // 175: pharos.v1.NodeActivity
+	(*ActivityCounts)(nil),            // 176: pharos.v1.ActivityCounts
+	(*ListCachesRequest)(nil),         // 177: pharos.v1.ListCachesRequest
+	(*ListCachesResponse)(nil),        // 178: pharos.v1.ListCachesResponse
+	(*NodeCachesResponse)(nil),        // 179: pharos.v1.NodeCachesResponse
+	(*CacheStatus)(nil),               // 180: pharos.v1.CacheStatus
+	(*WAFReportRequest)(nil),          // 181: pharos.v1.WAFReportRequest
+	(*WAFReportResponse)(nil),         // 182: pharos.v1.WAFReportResponse
+	(*NodeWAFReportResponse)(nil),     // 183: pharos.v1.NodeWAFReportResponse
+	(*WAFFinding)(nil),                // 184: pharos.v1.WAFFinding
+	(*PurgeCacheRequest)(nil),         // 185: pharos.v1.PurgeCacheRequest
+	(*PurgeCacheResponse)(nil),        // 186: pharos.v1.PurgeCacheResponse
+	(*NodePurgeResponse)(nil),         // 187: pharos.v1.NodePurgeResponse
+	(*ExplainPathRequest)(nil),        // 188: pharos.v1.ExplainPathRequest
+	(*ExplainPathResponse)(nil),       // 189: pharos.v1.ExplainPathResponse
+	(*PathExplanation)(nil),           // 190: pharos.v1.PathExplanation
+	(*RouteLook)(nil),                 // 191: pharos.v1.RouteLook
+	(*StepLook)(nil),                  // 192: pharos.v1.StepLook
+	(*PathPool)(nil),                  // 193: pharos.v1.PathPool
+	(*PathServer)(nil),                // 194: pharos.v1.PathServer
+	(*CompareRequestsRequest)(nil),    // 195: pharos.v1.CompareRequestsRequest
+	(*CompareRequestsResponse)(nil),   // 196: pharos.v1.CompareRequestsResponse
+	(*RequestMove)(nil),               // 197: pharos.v1.RequestMove
+	(*RequestDestination)(nil),        // 198: pharos.v1.RequestDestination
+	(*NodeRequestsRequest)(nil),       // 199: pharos.v1.NodeRequestsRequest
+	(*NodeRequestsResponse)(nil),      // 200: pharos.v1.NodeRequestsResponse
+	nil,                               // 201: pharos.v1.NodeAuditRequest.AfterEntry
+	nil,                               // 202: pharos.v1.NodeAuditResponse.LastEntry
+	nil,                               // 203: pharos.v1.NodeAuditResponse.LinesEntry
+	nil,                               // 204: pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
+	nil,                               // 205: pharos.v1.WaitAppliedResponse.ListenerErrorsEntry
+	nil,                               // 206: pharos.v1.KnownCertificates.NodesEntry
+	(*durationpb.Duration)(nil),       // 207: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 208: google.protobuf.Timestamp
 }
 var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	0,   // 0: pharos.v1.Faults.faults:type_name -> pharos.v1.Fault
-	205, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
-	205, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
-	205, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
+	207, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
+	207, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
+	207, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
 	12,  // 4: pharos.v1.BeginTrialResponse.trial:type_name -> pharos.v1.Trial
 	21,  // 5: pharos.v1.BeginTrialResponse.changes:type_name -> pharos.v1.Change
 	23,  // 6: pharos.v1.BeginTrialResponse.nodes:type_name -> pharos.v1.NodeApplied
 	12,  // 7: pharos.v1.EndTrialResponse.trial:type_name -> pharos.v1.Trial
 	12,  // 8: pharos.v1.GetTrialResponse.trial:type_name -> pharos.v1.Trial
 	21,  // 9: pharos.v1.GetTrialResponse.changes:type_name -> pharos.v1.Change
-	117, // 10: pharos.v1.GetTrialResponse.unasked:type_name -> pharos.v1.Unasked
+	118, // 10: pharos.v1.GetTrialResponse.unasked:type_name -> pharos.v1.Unasked
 	12,  // 11: pharos.v1.GetTrialResponse.owner_trials:type_name -> pharos.v1.Trial
-	206, // 12: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
-	206, // 13: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
-	205, // 14: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
+	208, // 12: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
+	208, // 13: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
+	207, // 14: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
 	13,  // 15: pharos.v1.Trial.figures:type_name -> pharos.v1.TrialFigure
 	14,  // 16: pharos.v1.TrialFigure.canary:type_name -> pharos.v1.TrialMeasure
 	14,  // 17: pharos.v1.TrialFigure.others:type_name -> pharos.v1.TrialMeasure
-	205, // 18: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
-	205, // 19: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
+	207, // 18: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
+	207, // 19: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
 	17,  // 20: pharos.v1.NodeTrialResponse.counts:type_name -> pharos.v1.TrialCounts
 	19,  // 21: pharos.v1.NodeTrialResponse.pools:type_name -> pharos.v1.PoolServers
 	20,  // 22: pharos.v1.NodeTrialResponse.troubles:type_name -> pharos.v1.TrialTrouble
 	18,  // 23: pharos.v1.TrialCounts.latency:type_name -> pharos.v1.TrialBucket
-	205, // 24: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
-	205, // 25: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
-	205, // 26: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
+	207, // 24: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
+	207, // 25: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
+	207, // 26: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
 	21,  // 27: pharos.v1.ApplyResponse.changes:type_name -> pharos.v1.Change
 	23,  // 28: pharos.v1.ApplyResponse.nodes:type_name -> pharos.v1.NodeApplied
-	205, // 29: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
-	205, // 30: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
+	207, // 29: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
+	207, // 30: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
 	30,  // 31: pharos.v1.HistoryResponse.records:type_name -> pharos.v1.HistoryRecord
 	12,  // 32: pharos.v1.HistoryResponse.trial:type_name -> pharos.v1.Trial
 	33,  // 33: pharos.v1.HistoryResponse.drains:type_name -> pharos.v1.AuditRecord
 	12,  // 34: pharos.v1.HistoryResponse.owner_trials:type_name -> pharos.v1.Trial
-	206, // 35: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
+	208, // 35: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
 	21,  // 36: pharos.v1.HistoryRecord.changes:type_name -> pharos.v1.Change
-	206, // 37: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
-	205, // 38: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
+	208, // 37: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
+	207, // 38: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
 	33,  // 39: pharos.v1.AuditLogResponse.records:type_name -> pharos.v1.AuditRecord
-	117, // 40: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
-	206, // 41: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
-	206, // 42: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
-	206, // 43: pharos.v1.AuditRecord.until:type_name -> google.protobuf.Timestamp
-	200, // 44: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
-	205, // 45: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
-	201, // 46: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
-	202, // 47: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
-	206, // 48: pharos.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	206, // 49: pharos.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
-	205, // 50: pharos.v1.LogsRequest.wait:type_name -> google.protobuf.Duration
+	118, // 40: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
+	208, // 41: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
+	208, // 42: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
+	208, // 43: pharos.v1.AuditRecord.until:type_name -> google.protobuf.Timestamp
+	201, // 44: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
+	207, // 45: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
+	202, // 46: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
+	203, // 47: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
+	208, // 48: pharos.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	208, // 49: pharos.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
+	207, // 50: pharos.v1.LogsRequest.wait:type_name -> google.protobuf.Duration
 	39,  // 51: pharos.v1.LogsResponse.entries:type_name -> pharos.v1.LogEntry
 	38,  // 52: pharos.v1.LogsResponse.gaps:type_name -> pharos.v1.LogGap
-	117, // 53: pharos.v1.LogsResponse.unasked:type_name -> pharos.v1.Unasked
-	206, // 54: pharos.v1.LogGap.until:type_name -> google.protobuf.Timestamp
-	206, // 55: pharos.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
-	205, // 56: pharos.v1.LogEntry.total:type_name -> google.protobuf.Duration
+	118, // 53: pharos.v1.LogsResponse.unasked:type_name -> pharos.v1.Unasked
+	208, // 54: pharos.v1.LogGap.until:type_name -> google.protobuf.Timestamp
+	208, // 55: pharos.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
+	207, // 56: pharos.v1.LogEntry.total:type_name -> google.protobuf.Duration
 	39,  // 57: pharos.v1.NodeLogsResponse.entries:type_name -> pharos.v1.LogEntry
 	38,  // 58: pharos.v1.NodeLogsResponse.gaps:type_name -> pharos.v1.LogGap
-	53,  // 59: pharos.v1.StatusResponse.node:type_name -> pharos.v1.NodeStatusResponse
-	81,  // 60: pharos.v1.StatusResponse.members:type_name -> pharos.v1.Member
+	54,  // 59: pharos.v1.StatusResponse.node:type_name -> pharos.v1.NodeStatusResponse
+	82,  // 60: pharos.v1.StatusResponse.members:type_name -> pharos.v1.Member
 	12,  // 61: pharos.v1.StatusResponse.trial:type_name -> pharos.v1.Trial
-	45,  // 62: pharos.v1.StatusResponse.registry:type_name -> pharos.v1.RegistryStatus
+	46,  // 62: pharos.v1.StatusResponse.registry:type_name -> pharos.v1.RegistryStatus
 	12,  // 63: pharos.v1.StatusResponse.owner_trials:type_name -> pharos.v1.Trial
-	206, // 64: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
-	46,  // 65: pharos.v1.RegistryStatus.pools:type_name -> pharos.v1.RegistryPool
-	206, // 66: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
-	47,  // 67: pharos.v1.RegistryPool.waiting:type_name -> pharos.v1.PoolChange
-	206, // 68: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
-	206, // 69: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
-	206, // 70: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
-	62,  // 71: pharos.v1.NodeStatusResponse.vips:type_name -> pharos.v1.VIPStatus
-	65,  // 72: pharos.v1.NodeStatusResponse.sessions:type_name -> pharos.v1.SessionStatus
-	74,  // 73: pharos.v1.NodeStatusResponse.listeners:type_name -> pharos.v1.ListenerStatus
-	75,  // 74: pharos.v1.NodeStatusResponse.pools:type_name -> pharos.v1.PoolStatus
-	59,  // 75: pharos.v1.NodeStatusResponse.steering:type_name -> pharos.v1.SteeringStatus
-	206, // 76: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
-	206, // 77: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
-	54,  // 78: pharos.v1.NodeStatusResponse.certificates:type_name -> pharos.v1.CertificateStatus
-	206, // 79: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
-	206, // 80: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
-	54,  // 81: pharos.v1.ListCertificatesResponse.certificates:type_name -> pharos.v1.CertificateStatus
-	60,  // 82: pharos.v1.SteeringStatus.nodes:type_name -> pharos.v1.SteeringNode
-	206, // 83: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
-	61,  // 84: pharos.v1.VIPStatus.reasons:type_name -> pharos.v1.Reason
-	206, // 85: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
-	63,  // 86: pharos.v1.VIPStatus.arp:type_name -> pharos.v1.ARPStatus
-	206, // 87: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
-	64,  // 88: pharos.v1.ARPStatus.addresses:type_name -> pharos.v1.ARPAddress
-	206, // 89: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
-	66,  // 90: pharos.v1.SessionStatus.bfd:type_name -> pharos.v1.BFDStatus
-	206, // 91: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
-	205, // 92: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
-	205, // 93: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
-	61,  // 94: pharos.v1.Announcement.reasons:type_name -> pharos.v1.Reason
-	70,  // 95: pharos.v1.RoutingResponse.nodes:type_name -> pharos.v1.NodeRoutingResponse
-	65,  // 96: pharos.v1.NodeRoutingResponse.sessions:type_name -> pharos.v1.SessionStatus
-	67,  // 97: pharos.v1.NodeRoutingResponse.announcements:type_name -> pharos.v1.Announcement
-	71,  // 98: pharos.v1.NodeRoutingResponse.brief:type_name -> pharos.v1.BriefRouting
-	72,  // 99: pharos.v1.BriefRouting.reasons:type_name -> pharos.v1.Reasons
-	73,  // 100: pharos.v1.BriefRouting.addresses:type_name -> pharos.v1.AddressRoutes
-	61,  // 101: pharos.v1.Reasons.reasons:type_name -> pharos.v1.Reason
-	76,  // 102: pharos.v1.PoolStatus.servers:type_name -> pharos.v1.ServerStatus
-	206, // 103: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
-	206, // 104: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
-	206, // 105: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
-	77,  // 106: pharos.v1.ServerStatus.addresses:type_name -> pharos.v1.ServerAddress
-	205, // 107: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
-	80,  // 108: pharos.v1.ExplainResponse.nodes:type_name -> pharos.v1.NodeExplanation
-	62,  // 109: pharos.v1.NodeExplanation.vip:type_name -> pharos.v1.VIPStatus
-	65,  // 110: pharos.v1.NodeExplanation.sessions:type_name -> pharos.v1.SessionStatus
-	59,  // 111: pharos.v1.NodeExplanation.steering:type_name -> pharos.v1.SteeringStatus
-	74,  // 112: pharos.v1.NodeExplanation.listeners:type_name -> pharos.v1.ListenerStatus
-	205, // 113: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
-	81,  // 114: pharos.v1.MembersResponse.members:type_name -> pharos.v1.Member
-	205, // 115: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	206, // 116: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
-	90,  // 117: pharos.v1.ListOperatorsResponse.certificates:type_name -> pharos.v1.OperatorCertificate
-	117, // 118: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
-	206, // 119: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
-	206, // 120: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
-	205, // 121: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
-	97,  // 122: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
-	206, // 123: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
-	205, // 124: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
-	102, // 125: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
-	102, // 126: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
-	206, // 127: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
-	206, // 128: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
-	206, // 129: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
-	206, // 130: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
-	205, // 131: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
-	205, // 132: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
-	205, // 133: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
-	205, // 134: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
-	205, // 135: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
-	4,   // 136: pharos.v1.ExplainRemovalResponse.outage:type_name -> pharos.v1.Outage
-	117, // 137: pharos.v1.ExplainRemovalResponse.unasked:type_name -> pharos.v1.Unasked
-	115, // 138: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
-	117, // 139: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
-	206, // 140: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
-	116, // 141: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
-	76,  // 142: pharos.v1.ServerOnNode.status:type_name -> pharos.v1.ServerStatus
-	205, // 143: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
-	115, // 144: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
-	23,  // 145: pharos.v1.OperateServersResponse.nodes:type_name -> pharos.v1.NodeApplied
-	117, // 146: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
-	120, // 147: pharos.v1.OperateServersResponse.unhealthy:type_name -> pharos.v1.UnhealthyServer
-	203, // 148: pharos.v1.WaitAppliedResponse.owner_errors:type_name -> pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
-	206, // 149: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
-	206, // 150: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
-	204, // 151: pharos.v1.KnownCertificates.nodes:type_name -> pharos.v1.KnownCertificates.NodesEntry
-	136, // 152: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
-	205, // 153: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
-	139, // 154: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
-	206, // 155: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	205, // 156: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
-	206, // 157: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	149, // 158: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
-	117, // 159: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
-	136, // 160: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
-	205, // 161: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
-	205, // 162: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
-	149, // 163: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
-	117, // 164: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
-	206, // 165: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
-	136, // 166: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
-	206, // 167: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
-	206, // 168: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
-	206, // 169: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
-	206, // 170: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
-	206, // 171: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
-	206, // 172: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
-	144, // 173: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
-	145, // 174: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
-	146, // 175: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
-	205, // 176: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
-	157, // 177: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
-	157, // 178: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
-	157, // 179: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
-	206, // 180: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
-	206, // 181: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
-	205, // 182: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
-	160, // 183: pharos.v1.ConnectionsResponse.connections:type_name -> pharos.v1.Connection
-	161, // 184: pharos.v1.ConnectionsResponse.unlisted:type_name -> pharos.v1.UnlistedConnections
-	117, // 185: pharos.v1.ConnectionsResponse.unasked:type_name -> pharos.v1.Unasked
-	205, // 186: pharos.v1.Connection.age:type_name -> google.protobuf.Duration
-	165, // 187: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	117, // 188: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
-	165, // 189: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	205, // 190: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
-	168, // 191: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
-	117, // 192: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
-	171, // 193: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
-	169, // 194: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
-	170, // 195: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
-	171, // 196: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
-	206, // 197: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
-	171, // 198: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
-	205, // 199: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
-	205, // 200: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
-	173, // 201: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
-	174, // 202: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
-	206, // 203: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
-	205, // 204: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
-	175, // 205: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
-	175, // 206: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
-	178, // 207: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
-	117, // 208: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
-	179, // 209: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
-	182, // 210: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
-	117, // 211: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
-	183, // 212: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
-	206, // 213: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
-	186, // 214: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
-	117, // 215: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
-	189, // 216: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
-	117, // 217: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
-	190, // 218: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
-	191, // 219: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
-	192, // 220: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
-	193, // 221: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
-	196, // 222: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	117, // 223: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
-	197, // 224: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
-	197, // 225: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
-	196, // 226: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	5,   // 227: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
-	24,  // 228: pharos.v1.Control.Set:input_type -> pharos.v1.SetRequest
-	25,  // 229: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
-	6,   // 230: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
-	8,   // 231: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
-	10,  // 232: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
-	28,  // 233: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
-	31,  // 234: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
-	36,  // 235: pharos.v1.Control.Logs:input_type -> pharos.v1.LogsRequest
-	26,  // 236: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
-	42,  // 237: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
-	50,  // 238: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
-	78,  // 239: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
-	187, // 240: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
-	194, // 241: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
-	68,  // 242: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
-	82,  // 243: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
-	84,  // 244: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
-	86,  // 245: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
-	88,  // 246: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
-	91,  // 247: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
-	95,  // 248: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
-	93,  // 249: pharos.v1.Control.Seal:input_type -> pharos.v1.SealRequest
-	98,  // 250: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
-	100, // 251: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
-	103, // 252: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
-	105, // 253: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
-	109, // 254: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
-	107, // 255: pharos.v1.Control.ExplainRemoval:input_type -> pharos.v1.ExplainRemovalRequest
-	113, // 256: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
-	118, // 257: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
-	162, // 258: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
-	158, // 259: pharos.v1.Control.Connections:input_type -> pharos.v1.ConnectionsRequest
-	166, // 260: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
-	151, // 261: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
-	153, // 262: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
-	155, // 263: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
-	176, // 264: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
-	184, // 265: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
-	55,  // 266: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
-	57,  // 267: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
-	180, // 268: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
-	44,  // 269: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
-	48,  // 270: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
-	137, // 271: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
-	140, // 272: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
-	142, // 273: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
-	144, // 274: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
-	145, // 275: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
-	146, // 276: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
-	147, // 277: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
-	111, // 278: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
-	121, // 279: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
-	123, // 280: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
-	134, // 281: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
-	52,  // 282: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
-	68,  // 283: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
-	150, // 284: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
-	15,  // 285: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
-	88,  // 286: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
-	162, // 287: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
-	158, // 288: pharos.v1.Peer.NodeConnections:input_type -> pharos.v1.ConnectionsRequest
-	166, // 289: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
-	187, // 290: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
-	198, // 291: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
-	176, // 292: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
-	184, // 293: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
-	180, // 294: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
-	34,  // 295: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
-	36,  // 296: pharos.v1.Peer.NodeLogs:input_type -> pharos.v1.LogsRequest
-	125, // 297: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
-	127, // 298: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
-	129, // 299: pharos.v1.Peer.ExchangeCertificates:input_type -> pharos.v1.KnownCertificates
-	130, // 300: pharos.v1.Peer.ShareCertificates:input_type -> pharos.v1.ShareCertificatesRequest
-	132, // 301: pharos.v1.Peer.Vouch:input_type -> pharos.v1.VouchRequest
-	22,  // 302: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
-	22,  // 303: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
-	41,  // 304: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
-	7,   // 305: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
-	9,   // 306: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
-	11,  // 307: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
-	29,  // 308: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
-	32,  // 309: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
-	37,  // 310: pharos.v1.Control.Logs:output_type -> pharos.v1.LogsResponse
-	27,  // 311: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
-	43,  // 312: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
-	51,  // 313: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
-	79,  // 314: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
-	188, // 315: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
-	195, // 316: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
-	69,  // 317: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
-	83,  // 318: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
-	85,  // 319: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
-	87,  // 320: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
-	89,  // 321: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
-	92,  // 322: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
-	96,  // 323: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
-	94,  // 324: pharos.v1.Control.Seal:output_type -> pharos.v1.SealResponse
-	99,  // 325: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
-	101, // 326: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
-	104, // 327: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
-	106, // 328: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
-	110, // 329: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
-	108, // 330: pharos.v1.Control.ExplainRemoval:output_type -> pharos.v1.ExplainRemovalResponse
-	114, // 331: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
-	119, // 332: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
-	163, // 333: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
-	159, // 334: pharos.v1.Control.Connections:output_type -> pharos.v1.ConnectionsResponse
-	167, // 335: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
-	152, // 336: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
-	154, // 337: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
-	156, // 338: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
-	177, // 339: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
-	185, // 340: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
-	56,  // 341: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
-	58,  // 342: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
-	181, // 343: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
-	45,  // 344: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
-	49,  // 345: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
-	138, // 346: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
-	141, // 347: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
-	143, // 348: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
-	149, // 349: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
-	149, // 350: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
-	149, // 351: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
-	148, // 352: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
-	112, // 353: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
-	122, // 354: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
-	124, // 355: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
-	135, // 356: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
-	53,  // 357: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
-	70,  // 358: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
-	149, // 359: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
-	16,  // 360: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
-	89,  // 361: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
-	164, // 362: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
-	159, // 363: pharos.v1.Peer.NodeConnections:output_type -> pharos.v1.ConnectionsResponse
-	172, // 364: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
-	189, // 365: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
-	199, // 366: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
-	178, // 367: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
-	186, // 368: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
-	182, // 369: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
-	35,  // 370: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
-	40,  // 371: pharos.v1.Peer.NodeLogs:output_type -> pharos.v1.NodeLogsResponse
-	126, // 372: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
-	128, // 373: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
-	129, // 374: pharos.v1.Peer.ExchangeCertificates:output_type -> pharos.v1.KnownCertificates
-	131, // 375: pharos.v1.Peer.ShareCertificates:output_type -> pharos.v1.ShareCertificatesResponse
-	133, // 376: pharos.v1.Peer.Vouch:output_type -> pharos.v1.VouchResponse
-	302, // [302:377] is the sub-list for method output_type
-	227, // [227:302] is the sub-list for method input_type
-	227, // [227:227] is the sub-list for extension type_name
-	227, // [227:227] is the sub-list for extension extendee
-	0,   // [0:227] is the sub-list for field type_name
+	44,  // 64: pharos.v1.StatusResponse.kubernetes:type_name -> pharos.v1.KubernetesStatus
+	208, // 65: pharos.v1.KubernetesStatus.read:type_name -> google.protobuf.Timestamp
+	208, // 66: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
+	47,  // 67: pharos.v1.RegistryStatus.pools:type_name -> pharos.v1.RegistryPool
+	208, // 68: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
+	48,  // 69: pharos.v1.RegistryPool.waiting:type_name -> pharos.v1.PoolChange
+	208, // 70: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
+	208, // 71: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
+	208, // 72: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
+	63,  // 73: pharos.v1.NodeStatusResponse.vips:type_name -> pharos.v1.VIPStatus
+	66,  // 74: pharos.v1.NodeStatusResponse.sessions:type_name -> pharos.v1.SessionStatus
+	75,  // 75: pharos.v1.NodeStatusResponse.listeners:type_name -> pharos.v1.ListenerStatus
+	76,  // 76: pharos.v1.NodeStatusResponse.pools:type_name -> pharos.v1.PoolStatus
+	60,  // 77: pharos.v1.NodeStatusResponse.steering:type_name -> pharos.v1.SteeringStatus
+	208, // 78: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
+	208, // 79: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
+	55,  // 80: pharos.v1.NodeStatusResponse.certificates:type_name -> pharos.v1.CertificateStatus
+	208, // 81: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
+	208, // 82: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
+	55,  // 83: pharos.v1.ListCertificatesResponse.certificates:type_name -> pharos.v1.CertificateStatus
+	61,  // 84: pharos.v1.SteeringStatus.nodes:type_name -> pharos.v1.SteeringNode
+	208, // 85: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
+	62,  // 86: pharos.v1.VIPStatus.reasons:type_name -> pharos.v1.Reason
+	208, // 87: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
+	64,  // 88: pharos.v1.VIPStatus.arp:type_name -> pharos.v1.ARPStatus
+	208, // 89: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
+	65,  // 90: pharos.v1.ARPStatus.addresses:type_name -> pharos.v1.ARPAddress
+	208, // 91: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
+	67,  // 92: pharos.v1.SessionStatus.bfd:type_name -> pharos.v1.BFDStatus
+	208, // 93: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
+	207, // 94: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
+	207, // 95: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
+	62,  // 96: pharos.v1.Announcement.reasons:type_name -> pharos.v1.Reason
+	71,  // 97: pharos.v1.RoutingResponse.nodes:type_name -> pharos.v1.NodeRoutingResponse
+	66,  // 98: pharos.v1.NodeRoutingResponse.sessions:type_name -> pharos.v1.SessionStatus
+	68,  // 99: pharos.v1.NodeRoutingResponse.announcements:type_name -> pharos.v1.Announcement
+	72,  // 100: pharos.v1.NodeRoutingResponse.brief:type_name -> pharos.v1.BriefRouting
+	73,  // 101: pharos.v1.BriefRouting.reasons:type_name -> pharos.v1.Reasons
+	74,  // 102: pharos.v1.BriefRouting.addresses:type_name -> pharos.v1.AddressRoutes
+	62,  // 103: pharos.v1.Reasons.reasons:type_name -> pharos.v1.Reason
+	77,  // 104: pharos.v1.PoolStatus.servers:type_name -> pharos.v1.ServerStatus
+	208, // 105: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
+	208, // 106: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
+	208, // 107: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
+	78,  // 108: pharos.v1.ServerStatus.addresses:type_name -> pharos.v1.ServerAddress
+	207, // 109: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
+	81,  // 110: pharos.v1.ExplainResponse.nodes:type_name -> pharos.v1.NodeExplanation
+	44,  // 111: pharos.v1.ExplainResponse.kubernetes:type_name -> pharos.v1.KubernetesStatus
+	63,  // 112: pharos.v1.NodeExplanation.vip:type_name -> pharos.v1.VIPStatus
+	66,  // 113: pharos.v1.NodeExplanation.sessions:type_name -> pharos.v1.SessionStatus
+	60,  // 114: pharos.v1.NodeExplanation.steering:type_name -> pharos.v1.SteeringStatus
+	75,  // 115: pharos.v1.NodeExplanation.listeners:type_name -> pharos.v1.ListenerStatus
+	207, // 116: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
+	82,  // 117: pharos.v1.MembersResponse.members:type_name -> pharos.v1.Member
+	207, // 118: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	208, // 119: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
+	91,  // 120: pharos.v1.ListOperatorsResponse.certificates:type_name -> pharos.v1.OperatorCertificate
+	118, // 121: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
+	208, // 122: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
+	208, // 123: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
+	207, // 124: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
+	98,  // 125: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
+	208, // 126: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
+	207, // 127: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
+	103, // 128: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
+	103, // 129: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
+	208, // 130: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
+	208, // 131: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
+	208, // 132: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
+	208, // 133: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
+	207, // 134: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
+	207, // 135: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
+	207, // 136: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
+	207, // 137: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
+	207, // 138: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
+	4,   // 139: pharos.v1.ExplainRemovalResponse.outage:type_name -> pharos.v1.Outage
+	118, // 140: pharos.v1.ExplainRemovalResponse.unasked:type_name -> pharos.v1.Unasked
+	116, // 141: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
+	118, // 142: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
+	208, // 143: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
+	117, // 144: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
+	77,  // 145: pharos.v1.ServerOnNode.status:type_name -> pharos.v1.ServerStatus
+	207, // 146: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
+	116, // 147: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
+	23,  // 148: pharos.v1.OperateServersResponse.nodes:type_name -> pharos.v1.NodeApplied
+	118, // 149: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
+	121, // 150: pharos.v1.OperateServersResponse.unhealthy:type_name -> pharos.v1.UnhealthyServer
+	204, // 151: pharos.v1.WaitAppliedResponse.owner_errors:type_name -> pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
+	205, // 152: pharos.v1.WaitAppliedResponse.listener_errors:type_name -> pharos.v1.WaitAppliedResponse.ListenerErrorsEntry
+	208, // 153: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
+	208, // 154: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
+	206, // 155: pharos.v1.KnownCertificates.nodes:type_name -> pharos.v1.KnownCertificates.NodesEntry
+	137, // 156: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
+	207, // 157: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
+	140, // 158: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
+	208, // 159: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	207, // 160: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
+	208, // 161: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	150, // 162: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
+	118, // 163: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
+	137, // 164: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
+	207, // 165: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
+	207, // 166: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
+	150, // 167: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
+	118, // 168: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
+	208, // 169: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
+	137, // 170: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
+	208, // 171: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
+	208, // 172: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
+	208, // 173: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
+	208, // 174: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
+	208, // 175: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
+	208, // 176: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
+	145, // 177: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
+	146, // 178: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
+	147, // 179: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
+	207, // 180: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
+	158, // 181: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
+	158, // 182: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
+	158, // 183: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
+	208, // 184: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
+	208, // 185: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
+	207, // 186: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
+	161, // 187: pharos.v1.ConnectionsResponse.connections:type_name -> pharos.v1.Connection
+	162, // 188: pharos.v1.ConnectionsResponse.unlisted:type_name -> pharos.v1.UnlistedConnections
+	118, // 189: pharos.v1.ConnectionsResponse.unasked:type_name -> pharos.v1.Unasked
+	207, // 190: pharos.v1.Connection.age:type_name -> google.protobuf.Duration
+	166, // 191: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	118, // 192: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
+	166, // 193: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	207, // 194: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
+	169, // 195: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
+	118, // 196: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
+	172, // 197: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
+	170, // 198: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
+	171, // 199: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
+	172, // 200: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
+	208, // 201: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
+	172, // 202: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
+	207, // 203: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
+	207, // 204: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
+	174, // 205: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
+	175, // 206: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
+	208, // 207: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
+	207, // 208: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
+	176, // 209: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
+	176, // 210: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
+	179, // 211: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
+	118, // 212: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
+	180, // 213: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
+	183, // 214: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
+	118, // 215: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
+	184, // 216: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
+	208, // 217: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
+	187, // 218: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
+	118, // 219: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
+	190, // 220: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
+	118, // 221: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
+	191, // 222: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
+	192, // 223: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
+	193, // 224: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
+	194, // 225: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
+	197, // 226: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	118, // 227: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
+	198, // 228: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
+	198, // 229: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
+	197, // 230: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	5,   // 231: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
+	24,  // 232: pharos.v1.Control.Set:input_type -> pharos.v1.SetRequest
+	25,  // 233: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
+	6,   // 234: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
+	8,   // 235: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
+	10,  // 236: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
+	28,  // 237: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
+	31,  // 238: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
+	36,  // 239: pharos.v1.Control.Logs:input_type -> pharos.v1.LogsRequest
+	26,  // 240: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
+	42,  // 241: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
+	51,  // 242: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
+	79,  // 243: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
+	188, // 244: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
+	195, // 245: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
+	69,  // 246: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
+	83,  // 247: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
+	85,  // 248: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
+	87,  // 249: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
+	89,  // 250: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
+	92,  // 251: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
+	96,  // 252: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
+	94,  // 253: pharos.v1.Control.Seal:input_type -> pharos.v1.SealRequest
+	99,  // 254: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
+	101, // 255: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
+	104, // 256: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
+	106, // 257: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
+	110, // 258: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
+	108, // 259: pharos.v1.Control.ExplainRemoval:input_type -> pharos.v1.ExplainRemovalRequest
+	114, // 260: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
+	119, // 261: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
+	163, // 262: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
+	159, // 263: pharos.v1.Control.Connections:input_type -> pharos.v1.ConnectionsRequest
+	167, // 264: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
+	152, // 265: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
+	154, // 266: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
+	156, // 267: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
+	177, // 268: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
+	185, // 269: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
+	56,  // 270: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
+	58,  // 271: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
+	181, // 272: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
+	45,  // 273: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
+	49,  // 274: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
+	138, // 275: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
+	141, // 276: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
+	143, // 277: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
+	145, // 278: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
+	146, // 279: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
+	147, // 280: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
+	148, // 281: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
+	112, // 282: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
+	122, // 283: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
+	124, // 284: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
+	135, // 285: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
+	53,  // 286: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
+	69,  // 287: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
+	151, // 288: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
+	15,  // 289: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
+	89,  // 290: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
+	163, // 291: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
+	159, // 292: pharos.v1.Peer.NodeConnections:input_type -> pharos.v1.ConnectionsRequest
+	167, // 293: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
+	188, // 294: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
+	199, // 295: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
+	177, // 296: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
+	185, // 297: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
+	181, // 298: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
+	34,  // 299: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
+	36,  // 300: pharos.v1.Peer.NodeLogs:input_type -> pharos.v1.LogsRequest
+	126, // 301: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
+	128, // 302: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
+	130, // 303: pharos.v1.Peer.ExchangeCertificates:input_type -> pharos.v1.KnownCertificates
+	131, // 304: pharos.v1.Peer.ShareCertificates:input_type -> pharos.v1.ShareCertificatesRequest
+	133, // 305: pharos.v1.Peer.Vouch:input_type -> pharos.v1.VouchRequest
+	22,  // 306: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
+	22,  // 307: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
+	41,  // 308: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
+	7,   // 309: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
+	9,   // 310: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
+	11,  // 311: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
+	29,  // 312: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
+	32,  // 313: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
+	37,  // 314: pharos.v1.Control.Logs:output_type -> pharos.v1.LogsResponse
+	27,  // 315: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
+	43,  // 316: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
+	52,  // 317: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
+	80,  // 318: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
+	189, // 319: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
+	196, // 320: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
+	70,  // 321: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
+	84,  // 322: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
+	86,  // 323: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
+	88,  // 324: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
+	90,  // 325: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
+	93,  // 326: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
+	97,  // 327: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
+	95,  // 328: pharos.v1.Control.Seal:output_type -> pharos.v1.SealResponse
+	100, // 329: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
+	102, // 330: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
+	105, // 331: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
+	107, // 332: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
+	111, // 333: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
+	109, // 334: pharos.v1.Control.ExplainRemoval:output_type -> pharos.v1.ExplainRemovalResponse
+	115, // 335: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
+	120, // 336: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
+	164, // 337: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
+	160, // 338: pharos.v1.Control.Connections:output_type -> pharos.v1.ConnectionsResponse
+	168, // 339: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
+	153, // 340: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
+	155, // 341: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
+	157, // 342: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
+	178, // 343: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
+	186, // 344: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
+	57,  // 345: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
+	59,  // 346: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
+	182, // 347: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
+	46,  // 348: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
+	50,  // 349: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
+	139, // 350: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
+	142, // 351: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
+	144, // 352: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
+	150, // 353: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
+	150, // 354: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
+	150, // 355: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
+	149, // 356: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
+	113, // 357: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
+	123, // 358: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
+	125, // 359: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
+	136, // 360: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
+	54,  // 361: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
+	71,  // 362: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
+	150, // 363: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
+	16,  // 364: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
+	90,  // 365: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
+	165, // 366: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
+	160, // 367: pharos.v1.Peer.NodeConnections:output_type -> pharos.v1.ConnectionsResponse
+	173, // 368: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
+	190, // 369: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
+	200, // 370: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
+	179, // 371: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
+	187, // 372: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
+	183, // 373: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
+	35,  // 374: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
+	40,  // 375: pharos.v1.Peer.NodeLogs:output_type -> pharos.v1.NodeLogsResponse
+	127, // 376: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
+	129, // 377: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
+	130, // 378: pharos.v1.Peer.ExchangeCertificates:output_type -> pharos.v1.KnownCertificates
+	132, // 379: pharos.v1.Peer.ShareCertificates:output_type -> pharos.v1.ShareCertificatesResponse
+	134, // 380: pharos.v1.Peer.Vouch:output_type -> pharos.v1.VouchResponse
+	306, // [306:381] is the sub-list for method output_type
+	231, // [231:306] is the sub-list for method input_type
+	231, // [231:231] is the sub-list for extension type_name
+	231, // [231:231] is the sub-list for extension extendee
+	0,   // [0:231] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_pharosv1_pharos_proto_init() }
@@ -16523,19 +16682,19 @@ func file_cluster_api_pharosv1_pharos_proto_init() {
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[24].OneofWrappers = []any{}
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[25].OneofWrappers = []any{}
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[28].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[50].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[67].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[118].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[149].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[160].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[194].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[51].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[68].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[119].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[150].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[161].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[195].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_pharosv1_pharos_proto_rawDesc), len(file_cluster_api_pharosv1_pharos_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   205,
+			NumMessages:   207,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -22,6 +22,9 @@ var (
 	leader        = describe("raft_has_leader", "1 while the node has a Raft leader. Without one, configuration changes are refused.")
 	needsUpgrade  = describe("needs_upgrade", "1 while the cluster's state has data that this node's build cannot read: upgrade the node. It keeps serving its previous configuration.")
 
+	kubernetesCurrent  = describe("kubernetes_current", "1 while the leader can read the Kubernetes cluster. Otherwise its Services and their endpoints stay as they are.", "kubernetes")
+	kubernetesServices = describe("kubernetes_services", "Services of type LoadBalancer by state: served (has an address) or pending (waits for one).", "kubernetes", "state")
+
 	vipAnnounced = describe("vip_announced", "1 while this node announces the VIP.", "vip")
 	vipHeld      = describe("vip_held", "1 while this node answers for the VIP by ARP or NDP.", "vip")
 	vipTaken     = describe("vip_transitions_total", "Times that this node became the holder of the VIP.", "vip")
@@ -108,6 +111,11 @@ func (c *page) node(s *Snapshot) {
 	c.flag(draining, s.Draining)
 	c.flag(leader, s.HasLeader)
 	c.flag(needsUpgrade, s.Outdated)
+	for _, k := range s.Kubernetes {
+		c.flag(kubernetesCurrent, k.GetCurrent(), k.GetName())
+		c.gauge(kubernetesServices, float64(k.GetServices()), k.GetName(), "served")
+		c.gauge(kubernetesServices, float64(k.GetPending()), k.GetName(), "pending")
+	}
 	for _, vip := range sorted(s.VIPs) {
 		c.flag(vipAnnounced, s.VIPs[vip], vip)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pharos-lb/pharos/bgp"
 	"github.com/pharos-lb/pharos/bgp/bfd"
+	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/lease/agent"
 	"github.com/pharos-lb/pharos/cluster/member"
 	"github.com/pharos-lb/pharos/cluster/store"
@@ -36,6 +37,7 @@ type Snapshot struct {
 	Outdated   bool            // the cluster's log has entries that this version cannot read
 	VIPs       map[string]bool // A VIP maps to true if the node announces it to a router or, in ARP mode, holds it.
 	Sessions   []bgp.SessionStatus
+	Kubernetes []*pharosv1.KubernetesStatus
 	Sender     bfd.Sender // statistics of the BFD packets that were sent
 	Proxy      proxy.Status
 	Held       []holder.Status // VIPs in ARP mode

@@ -19,6 +19,7 @@ import (
 
 	"github.com/pharos-lb/pharos/bgp"
 	"github.com/pharos-lb/pharos/bgp/bfd"
+	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/lease/agent"
 	"github.com/pharos-lb/pharos/cluster/member"
 	"github.com/pharos-lb/pharos/cluster/store"
@@ -38,7 +39,8 @@ import (
 // sample is a node with one of everything.
 func sample() Snapshot {
 	return Snapshot{
-		Version: "v1", Applied: 7, Failing: true, HasLeader: true,
+		Kubernetes: []*pharosv1.KubernetesStatus{{Name: "prod", Current: true, Services: 12, Pending: 1}},
+		Version:    "v1", Applied: 7, Failing: true, HasLeader: true,
 		VIPs:     map[string]bool{"web": true, "dns": false},
 		Sessions: []bgp.SessionStatus{{Neighbor: "tor1", Established: true, Flaps: 2, BFD: &bfd.Status{State: bfd.Up, Failures: 3}}},
 		Sender:   bfd.Sender{Priority: bfd.RealTime, Lateness: [9]uint64{90, 7, 0, 2, 0, 0, 0, 0, 1}, Sum: 250 * time.Millisecond, Max: 130 * time.Millisecond, Unsent: 4, Refused: 5},

@@ -46,3 +46,9 @@ func TestNoLineOfAnAgentLeadsOutOfBounds(t *testing.T) {
 		}
 	})
 }
+
+func TestNoAdviceLeavesTheLargeWeightOfAServiceAlone(t *testing.T) {
+	if got := (Advice{}).Factor(600); got != 1 {
+		t.Errorf("the factor is %v, want 1", got)
+	}
+}

@@ -74,9 +74,9 @@ func ownerTable(w io.Writer, config config.Config) {
 }
 
 func kubernetesTable(w io.Writer, cfg config.Config) {
-	cli.Row(w, "KUBERNETES", "ADDRESSES", "MODE", "DEFAULT CLASS", "TARGETS", "KUBECONFIG")
+	cli.Row(w, "KUBERNETES", "ADDRESSES", "MODE", "DEFAULT CLASS", "TARGETS", "KUBECONFIG", "OWNER")
 	for _, k := range (config.Config{Kubernetes: cfg.Kubernetes}).Effective().Kubernetes {
-		cli.Row(w, k.Name, cli.List(k.Addresses), k.Mode, cli.YesNo(k.DefaultClass), k.Targets, k.Kubeconfig)
+		cli.Row(w, k.Name, cli.List(k.Addresses), k.Mode, cli.YesNo(k.DefaultClass), k.Targets, k.Kubeconfig, k.Owner())
 	}
 }
 

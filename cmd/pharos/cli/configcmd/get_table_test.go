@@ -2,6 +2,7 @@ package configcmd
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -25,6 +26,19 @@ func TestAHealthCheckInWords(t *testing.T) {
 		}
 		if got := checkWords(tt.check); got != tt.want {
 			t.Errorf("%+v is %q, want %q", tt.check, got, tt.want)
+		}
+	}
+}
+
+func TestTablesOfKubernetesHaveOwners(t *testing.T) {
+	c := config.Config{
+		Kubernetes: []config.Kubernetes{{Name: "prod", Kubeconfig: "/prod"}},
+		VIPs:       []config.VIP{{Name: "web"}, {Name: "prod.a", Owner: "kubernetes-prod"}},
+	}
+	for kind, want := range map[string]string{"kubernetes": "prod\t-\tbgp\tno\tnode_ports\t/prod\tkubernetes-prod\n", "vip": "web\tbgp\t-\t-\nprod.a\tbgp\t-\tkubernetes-prod\n"} {
+		var got strings.Builder
+		if configTable(&got, kind, config.Snapshot{Config: c.WithDefaults()}); !strings.HasSuffix(got.String(), "\tOWNER\n"+want) {
+			t.Errorf("the table of %s is %q", kind, &got)
 		}
 	}
 }

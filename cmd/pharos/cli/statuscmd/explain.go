@@ -1,6 +1,7 @@
 package statuscmd
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -28,7 +29,10 @@ with a request, and "vip" shows why they announce a VIP or not. Neither changes 
 		Use:   "vip NAME",
 		Short: "Explain for each node why it announces a VIP, or why not",
 		Long: `Show for each node whether it announces a VIP and, if it does not, the reason.
-"pharos docs reasons" explains each reason code, and what to do about it.`,
+"pharos docs reasons" explains each reason code, and what to do about it.
+
+NAME can also be an address of the VIP. The Kubernetes Services behind the VIP are
+shown too.`,
 		Args:              cli.Args(1, 1, "the NAME of a VIP"),
 		ValidArgsFunction: o.CompleteArgs(vipNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -37,14 +41,14 @@ with a request, and "vip" shows why they announce a VIP or not. Neither changes 
 				if err != nil {
 					return err
 				}
-				nodes := views.ExplanationsOf(answer)
-				routes := views.RoutesOf(ctx, client, &pharosv1.RoutingRequest{Vip: args[0]})
+				nodes, name := views.ExplanationsOf(answer), cmp.Or(answer.GetVip(), args[0]) // The previous release names none.
+				routes := views.RoutesOf(ctx, client, &pharosv1.RoutingRequest{Vip: name})
 				for i := range nodes {
 					if nodes[i].VIP != nil {
 						nodes[i].VIP.AddRoutes(routes[nodes[i].Node])
 					}
 				}
-				return o.Show(cmd, nodes, func(w io.Writer) { views.ExplainTable(w, args[0], nodes, time.Now()) })
+				return o.Show(cmd, nodes, func(w io.Writer) { views.ExplainTable(w, name, nodes, time.Now()) })
 			})
 		},
 	})

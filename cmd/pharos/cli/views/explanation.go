@@ -19,6 +19,9 @@ type Explanation struct {
 	Steering   *Steering `json:"steering,omitempty"`
 	// Listeners are the listeners of the VIP.
 	Listeners []Listener `json:"listeners,omitempty"`
+	// Services are the Kubernetes Services behind the VIP, and Kubernetes their clusters. They are the same for all nodes.
+	Services   []string     `json:"services,omitempty"`
+	Kubernetes []Kubernetes `json:"kubernetes,omitempty"`
 }
 
 // ExplanationsOf returns the explanation of each node.
@@ -30,6 +33,7 @@ func ExplanationsOf(answer *pharosv1.ExplainResponse) []Explanation {
 			view.VIP = new(vipOf(n.GetVip()))
 		}
 		view.Listeners = cli.Map(n.GetListeners(), listenerOf)
+		view.Services, view.Kubernetes = answer.GetServices(), cli.Map(answer.GetKubernetes(), kubernetesOf)
 		views = append(views, view)
 	}
 	return views
@@ -37,6 +41,9 @@ func ExplanationsOf(answer *pharosv1.ExplainResponse) []Explanation {
 
 // ExplainTable writes the output of "pharos explain vip".
 func ExplainTable(w io.Writer, vip string, views []Explanation, now time.Time) {
+	if len(views) > 0 {
+		views[0].explainServices(w, now)
+	}
 	announcing := 0
 	for _, v := range views {
 		switch {

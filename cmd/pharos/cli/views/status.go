@@ -121,17 +121,18 @@ type Status struct {
 	Connections     int64      `json:"connections"`
 	InFlight        int64      `json:"in_flight"`
 	// OldProcessConnections is the part of Connections that processes from before an upgrade still serve.
-	OldProcessConnections int64      `json:"old_process_connections,omitempty"`
-	Steering              *Steering  `json:"steering,omitempty"`
-	CertificateEnds       *time.Time `json:"certificate_ends,omitempty"`
-	AuthorityEnds         *time.Time `json:"authority_ends,omitempty"`
-	Registry              *Registry  `json:"registry,omitempty"`
-	Warnings              []string   `json:"warnings,omitempty"`
-	VIPs                  []VIP      `json:"vips"`
-	Sessions              []Session  `json:"sessions"`
-	Listeners             []Listener `json:"listeners"`
-	Pools                 []Pool     `json:"pools"`
-	Members               []Member   `json:"members"`
+	OldProcessConnections int64        `json:"old_process_connections,omitempty"`
+	Steering              *Steering    `json:"steering,omitempty"`
+	CertificateEnds       *time.Time   `json:"certificate_ends,omitempty"`
+	AuthorityEnds         *time.Time   `json:"authority_ends,omitempty"`
+	Registry              *Registry    `json:"registry,omitempty"`
+	Kubernetes            []Kubernetes `json:"kubernetes,omitempty"`
+	Warnings              []string     `json:"warnings,omitempty"`
+	VIPs                  []VIP        `json:"vips"`
+	Sessions              []Session    `json:"sessions"`
+	Listeners             []Listener   `json:"listeners"`
+	Pools                 []Pool       `json:"pools"`
+	Members               []Member     `json:"members"`
 	// Certificates has those of the configuration.
 	Certificates []Certificate `json:"certificates,omitempty"`
 }
@@ -149,7 +150,7 @@ func StatusOf(s *pharosv1.StatusResponse) Status {
 		Steering:        steeringOf(n.GetSteering()),
 		CertificateEnds: cli.Timestamp(n.GetCertificateEnds()), AuthorityEnds: cli.Timestamp(n.GetAuthorityEnds()),
 		Sessions: SessionsOf(n.GetSessions()), Members: MembersOf(s.GetMembers()), Certificates: CertificatesOf(n.GetCertificates()),
-		Registry: RegistryOf(s.GetRegistry()),
+		Registry: RegistryOf(s.GetRegistry()), Kubernetes: cli.Map(s.GetKubernetes(), kubernetesOf),
 	}
 	view.Warnings = append(view.Warnings, view.Registry.warnings()...)
 	return view

@@ -68,6 +68,12 @@ func (v Status) Table(w io.Writer) {
 	if v.Registry != nil {
 		cli.Row(w, "registry", v.Registry.sentence(v.Leader != ""))
 	}
+	for _, k := range v.Kubernetes {
+		cli.Row(w, "kubernetes", k.sentence(time.Now()))
+		for _, problem := range k.Problems {
+			cli.Row(w, "problem", k.Name+": "+problem)
+		}
+	}
 	if v.CertificateEnds != nil && v.AuthorityEnds != nil {
 		cli.Row(w, "certificate", fmt.Sprintf("until %s, the cluster's CA until %s", v.CertificateEnds.Format(time.DateOnly), v.AuthorityEnds.Format(time.DateOnly)))
 	}

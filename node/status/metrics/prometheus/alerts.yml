@@ -66,6 +66,14 @@ groups:
           summary: "{{ $labels.instance }} runs an older configuration than the cluster has."
           runbook: "Run `pharos status`: it says what the node cannot do. Free the port, mend the document, or upgrade the node."
 
+      - alert: PharosKubernetesNotRead
+        expr: max by (kubernetes) (pharos_kubernetes_current{job="pharos"}) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Pharos cannot read the Kubernetes cluster {{ $labels.kubernetes }}. Its Services keep their last known endpoints."
+          runbook: "Run `pharos status`: it says why. Check the API server, and the kubeconfig on the leader."
+
       - alert: PharosPoolDown
         expr: max by (pool) (pharos_pool_healthy_servers{job="pharos"}) == 0
         for: 30s

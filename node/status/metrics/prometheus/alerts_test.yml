@@ -108,6 +108,16 @@ tests:
         eval_time: 4m
         exp_samples: [{labels: 'ALERTS{alertname="PharosConfigurationNotApplied",alertstate="firing",instance="n1",job="pharos",severity="warning"}', value: 1}]
 
+  - name: PharosKubernetesNotRead
+    interval: 15s
+    input_series:
+      - {series: 'pharos_kubernetes_current{job="pharos", instance="n1", kubernetes="prod"}', values: '0x20'}
+      - {series: 'pharos_kubernetes_current{job="pharos", instance="n1", kubernetes="test"}', values: '1x20'}
+    promql_expr_test:
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 4m
+        exp_samples: [{labels: 'ALERTS{alertname="PharosKubernetesNotRead",alertstate="firing",kubernetes="prod",severity="warning"}', value: 1}]
+
   - name: PharosPoolDown
     interval: 15s
     input_series:
