@@ -17,6 +17,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/pharos-lb/pharos/node/kubernetes/translate"
 )
 
 // callTimeout limits each call but a watch.
@@ -72,13 +74,9 @@ func revision(ctx context.Context, of *rest.RESTClient, resource string, list me
 // Update sets the finalizers of a Service and the addresses in its status, unless it has changed meanwhile. Both go through the
 // status subresource, as in Kubernetes' own service controller, so no right to change a Service's spec is needed.
 func (c *Client) Update(ctx context.Context, service *corev1.Service, finalizers []string, addresses []netip.Addr) error {
-	var ingress []corev1.LoadBalancerIngress
-	for _, a := range addresses { // With ipMode VIP, kube-proxy would let pods bypass the load balancer and its PROXY header.
-		ingress = append(ingress, corev1.LoadBalancerIngress{IP: a.String(), IPMode: new(corev1.LoadBalancerIPModeProxy)})
-	}
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"resourceVersion": service.ResourceVersion, "finalizers": finalizers},
-		"status":   map[string]any{"loadBalancer": map[string]any{"ingress": ingress}},
+		"status":   map[string]any{"loadBalancer": map[string]any{"ingress": translate.Ingress(service, addresses)}},
 	})
 	if err != nil {
 		return err

@@ -134,6 +134,21 @@ func Shown(service *corev1.Service) (all []netip.Addr) {
 	return all
 }
 
+// Ingress returns the status that shows a Service's addresses. They have ipMode Proxy, since kube-proxy would otherwise let
+// pods bypass the load balancer and its PROXY header. But an address of an earlier load balancer keeps its entry if there is
+// no such header: MetalLB still announces it during the move, and its traffic needs kube-proxy's rules for that address.
+func Ingress(service *corev1.Service, addresses []netip.Addr) (all []corev1.LoadBalancerIngress) {
+	shown := service.Status.LoadBalancer.Ingress
+	for _, a := range addresses {
+		entry := corev1.LoadBalancerIngress{IP: a.String(), IPMode: new(corev1.LoadBalancerIPModeProxy)}
+		if at := slices.IndexFunc(shown, func(one corev1.LoadBalancerIngress) bool { return one.IP == entry.IP }); at >= 0 && service.Annotations[ProxyAnnotation] == "" {
+			entry = shown[at]
+		}
+		all = append(all, entry)
+	}
+	return all
+}
+
 func namespaceOf(key string) string {
 	namespace, _, _ := strings.Cut(key, "/")
 	return namespace
