@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/pharos-lb/pharos/cluster/api/apierr"
@@ -223,7 +224,7 @@ func (a *addresses) write(ctx context.Context, group *errgroup.Group, client *mi
 		update(append(others, translate.Finalizer), translate.Shown(service))
 	case !claimed && marked:
 		update(others, nil)
-	case claimed && !slices.Equal(translate.Shown(service), result.Addresses):
+	case claimed && !equality.Semantic.DeepEqual(service.Status.LoadBalancer.Ingress, translate.Ingress(service, result.Addresses)):
 		update(service.Finalizers, result.Addresses)
 	}
 	for _, p := range cmp.Or(result, &translate.Result{}).Problems {
