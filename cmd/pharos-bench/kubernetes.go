@@ -18,6 +18,7 @@ func newKubernetesCommand() *cobra.Command {
 	var (
 		name    string
 		kubelet bool
+		measure bool
 	)
 	cmd := &cobra.Command{
 		Use:   "kubernetes",
@@ -50,6 +51,9 @@ They all go away with the lab. "make lab-kubernetes" runs this command.`,
 			if err := cluster.Up(ctx); err != nil {
 				return err
 			}
+			if measure {
+				return cluster.Measure(ctx, out, string(page))
+			}
 			if err := lab.Spawn(ctx, kube.ControlPlane, "kubelet", self, "kubernetes", "--kubelet", "--lab", name); err != nil {
 				return err
 			}
@@ -75,5 +79,6 @@ The lab stays up, and each of its machines has kubectl. Try:
 	}
 	cmd.Flags().StringVar(&name, "lab", "anycast", "the lab, which must have the topology anycast")
 	cmd.Flags().BoolVar(&kubelet, "kubelet", false, "only run the stand-in for the kubelet")
+	cmd.Flags().BoolVar(&measure, "measure", false, "create 500 Services with 10,000 endpoints instead, and measure delays and memory")
 	return cmd
 }
