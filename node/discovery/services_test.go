@@ -9,6 +9,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/cluster/store"
 	"github.com/pharos-lb/pharos/node/nodetest"
 	"github.com/pharos-lb/pharos/node/plan"
 	"github.com/pharos-lb/pharos/proxy"
@@ -169,4 +170,16 @@ func BenchmarkEndpointChange(b *testing.B) {
 	for b.Loop() {
 		change()
 	}
+}
+
+func TestARestartedNodeServesTheEndpointsOfItsAppliedFile(t *testing.T) {
+	dir := t.TempDir()
+	if err := store.NewApplied(dir).Save(withServices(t, "services: ["+oldWeb+"}, "+newWeb+"}]", fsm.Endpoints{"10.0.0.1:80": 3, "10.0.0.2:80": 1}, fsm.Endpoints{})); err != nil {
+		t.Fatal(err)
+	}
+	d, _, err := store.LoadApplied(dir)
+	if err != nil || d.Endpoints["new/shop/web/80/tcp"] == nil {
+		t.Fatalf("the file has the endpoints %v, %v", d.Endpoints, err)
+	}
+	newNode(t).want(t, d, "10.0.0.1=3 10.0.0.2=1")
 }

@@ -27,7 +27,8 @@ func proxyPool(p config.Pool) backend.Config {
 		},
 		Limits:     limits(p),
 		Health:     health.Config{MaxFails: p.MaxFails, FailTimeout: p.FailTimeout, SlowStart: *p.SlowStart},
-		FailClosed: !*p.FailOpen, AllBackups: p.AllBackups, TLSSessions: p.TLSSessions, Lingers: len(p.Services) > 0,
+		FailClosed: !*p.FailOpen, AllBackups: p.AllBackups, TLSSessions: p.TLSSessions,
+		Lingers: len(p.Services) > 0, Impatient: len(p.Services) > 0 && p.Owner != config.Platform,
 		TLS: poolTLS(p.TLS), HTTP2: p.HTTP2, SendProxy: string(p.SendProxy), Timeouts: backend.Timeouts(p.Timeouts),
 	}
 	if o := p.Outlier; o != nil {

@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"slices"
 	"strings"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/node/discovery"
+	"github.com/pharos-lb/pharos/node/nodefile"
 	"github.com/pharos-lb/pharos/node/nodetest"
 	"github.com/pharos-lb/pharos/proxy"
 )
@@ -113,5 +116,52 @@ func TestAFailingStateKeepsEndpointsCurrent(t *testing.T) {
 	was.Endpoints, is.Endpoints = map[string]fsm.Endpoints{"gone": {"a": 1}, "stays": {"b": 1}}, map[string]fsm.Endpoints{"stays": {"c": 1}}
 	if got := fmt.Sprint(withPart(is, "kubernetes-prod", partOf(was, "kubernetes-prod")).Endpoints); got != "map[gone:map[a:1] stays:map[c:1]]" {
 		t.Errorf("the substitute has the endpoints %s", got)
+	}
+}
+
+// BenchmarkEndpointChange changes one of 10,000 endpoints in 500 Services, in a real proxy.
+func BenchmarkEndpointChange(b *testing.B) {
+	var ports []uint16
+	endpoints := map[string]fsm.Endpoints{}
+	pods := func(service uint16, count int) fsm.Endpoints {
+		all := fsm.Endpoints{}
+		for i := range count {
+			all[fmt.Sprintf("10.%d.%d.%d:80", service>>8, service&255, i+1)] = 1 // Nothing connects to them.
+		}
+		return all
+	}
+	for port := uint16(20000); port < 20500; port++ {
+		ports = append(ports, port)
+		endpoints[fmt.Sprintf("prod/shop/s%d/%[1]d/tcp", port)] = pods(port, 20)
+	}
+	p, d := newFakes(), sharedByServices(1, ports...)
+	c := &d.Snapshot.Config
+	c.VIPs, c.Listeners, c.Pools, d.Endpoints = c.VIPs[1:], c.Listeners[1:], c.Pools[len(c.Pools)-len(ports):], endpoints
+	c.VIPs[0].Addresses = nodetest.Addrs("127.0.0.1")
+	quiet, served := slog.New(slog.DiscardHandler), nodetest.ServeProxy(b, proxy.Options{Loops: 1}, proxy.Config{})
+	r := New(nodefile.Config{Name: "n1"}, fakeSpeaker{p}, fakeAddrs{p}, served, Options{Secrets: p, Names: discovery.NewResolver(b.TempDir(), quiet)}, quiet)
+	r.timer = time.NewTimer(time.Hour)
+	r.adopt(b.Context(), d)
+	var encoder fsm.DesiredEncoder
+	var file []byte
+	for _, phase := range []struct {
+		name string
+		run  func()
+	}{
+		{"serve", func() { r.adopt(b.Context(), d) }},
+		{"serve and step", func() { r.adopt(b.Context(), d); r.step(b.Context()) }},
+		{"encode", func() { file, _ = encoder.Encode(file[:0], d, nil) }},
+	} {
+		b.Run(phase.name, func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				d.Revision++
+				d.Endpoints = fsm.MergedEndpoints(d.Endpoints, map[string]fsm.Endpoints{"prod/shop/s20000/20000/tcp": pods(20000, 20+int(d.Revision%2))})
+				phase.run()
+			}
+			if v := r.View(); v.Failure != nil || len(v.Warnings) > 0 || len(served.Status().Pools[1].Servers) != 20 {
+				b.Fatal(v.Failure, v.Warnings)
+			}
+		})
 	}
 }

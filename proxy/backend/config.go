@@ -39,6 +39,9 @@ type Config struct {
 	AllBackups bool
 	// Lingers lets UDP flows stay with a removed server for as long as it answers them.
 	Lingers bool
+	// Impatient limits how long an update waits for the first checks of new servers. It is for pools that change too often,
+	// and are changed by too many people, to hold up the others.
+	Impatient bool
 	// Persistence uses a cookie to send an HTTP client to the same server each time,
 	// as long as that server is healthy and not under maintenance. nil turns this
 	// off.

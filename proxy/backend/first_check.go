@@ -32,7 +32,7 @@ type firstResult struct {
 // CheckNewServers checks the newcomers that are needed at once, so that they have a result when next is committed. needs has
 // the number of working servers that routes require, by pool.
 func (u *Updater) CheckNewServers(ctx context.Context, next *Update, needs map[string]int) {
-	ctx, cancel := context.WithTimeout(ctx, newcomersWait)
+	ctx, cancel := context.WithTimeout(ctx, patienceFor(next.changed))
 	defer cancel()
 	found, lacking := map[string]map[string]pool.FirstCheck{}, map[string]int{}
 	next.first = found
@@ -91,6 +91,14 @@ func (u *Updater) CheckNewServers(ctx context.Context, next *Update, needs map[s
 			return
 		}
 	}
+}
+
+// patienceFor returns how long an update of some pools waits for their newcomers.
+func patienceFor(changed []Config) time.Duration {
+	if slices.ContainsFunc(changed, func(c Config) bool { return !c.Impatient }) {
+		return newcomersWait
+	}
+	return stragglersWait
 }
 
 // reportFirst returns a function that sends the first result of a server's check, unless ctx ends before.
