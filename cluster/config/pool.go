@@ -47,7 +47,7 @@ type Pool struct {
 	MaxFails    int            `json:"max_fails" range:"0..10000"`
 	FailTimeout time.Duration  `json:"fail_timeout" range:"10ms..24h"`                   // the period in which max_fails counts failures, and for which the server is then skipped; default: 10s
 	Outlier     *Outlier       `json:"outlier"`                                          // outlier detection (a circuit breaker), which ejects a server after consecutive failures; default: off
-	SlowStart   *time.Duration `json:"slow_start" default:"5m" range:"1s..24h" off:"0s"` // the warm-up time over which a recovered or added server ramps up to its full weight
+	SlowStart   *time.Duration `json:"slow_start" default:"5m" range:"1s..24h" off:"0s"` // the warm-up time over which a recovered or added server ramps up to its full weight; a pool with `services` has none unless it sets this key
 	// FailOpen sends traffic to all servers while none is healthy (panic mode). With false, none gets traffic, and a change
 	// that leaves only servers that were never checked waits up to 2s for their first check. If the key is not set and a
 	// tcp, tls or udp listener uses the pool, failing open skips the servers that have answered their check with a refusal,

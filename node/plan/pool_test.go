@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/node/nodetest"
 	"github.com/pharos-lb/pharos/proxy/endpoint"
 	"github.com/pharos-lb/pharos/proxy/policy/balance"
 )
@@ -29,5 +30,17 @@ func TestAServerWithAUnixSocket(t *testing.T) {
 	server := ProxyConfig(config.Config{Pools: []config.Pool{pool}}).Pools[0].Servers[0]
 	if want := endpoint.OfSocket("/run/app.sock"); server.Address != want || server.Host != "" {
 		t.Errorf("the proxy gets %v, host %q; want %v", server.Address, server.Host, want)
+	}
+}
+
+func TestPodsHaveASlowStartOnlyIfThePoolSetsIt(t *testing.T) {
+	pools := ProxyConfig(nodetest.Parse(t, `
+kubernetes: [{name: prod, kubeconfig: /prod}]
+pools:
+  - {name: a, services: [{cluster: prod, service: shop/web, port: 80}]}
+  - {name: b, services: [{cluster: prod, service: shop/web, port: 80}], slow_start: 5m}
+`)).Pools
+	if a, b := pools[0].Health.SlowStart, pools[1].Health.SlowStart; a != 0 || b.Minutes() != 5 {
+		t.Errorf("the slow starts take %s and %s, want 0s and 5m", a, b)
 	}
 }

@@ -23,6 +23,7 @@ import (
 // ProxyConfig returns the proxy's part of a configuration. The private keys in it must be in
 // clear text.
 func ProxyConfig(c config.Config) proxy.Config {
+	written := c.Pools
 	c = c.Effective()
 	addresses := make(map[string][]netip.Addr, len(c.VIPs))
 	for _, v := range c.VIPs {
@@ -43,7 +44,10 @@ func ProxyConfig(c config.Config) proxy.Config {
 	for _, l := range c.Listeners {
 		out.Listeners = append(out.Listeners, proxyListener(l, addresses[l.VIP], line, c.Tracing))
 	}
-	for _, p := range c.Pools {
+	for i, p := range c.Pools {
+		if len(p.Services) > 0 && written[i].SlowStart == nil { // In a rolling update, the last old pod would get nearly all traffic.
+			p.SlowStart = new(time.Duration(0))
+		}
 		out.Pools = append(out.Pools, proxyPool(p))
 	}
 	return out
