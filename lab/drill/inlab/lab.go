@@ -73,7 +73,7 @@ func NewLab(ctx context.Context, lab Breakable, c LabConfig) (drill.Environment,
 	}
 	vip := vips[0]
 	if c.VIP.IsValid() {
-		if vip = c.VIP; !slices.Contains(vips, vip) {
+		if vip = c.VIP; !slices.Contains(vips, vip) && !isAnnounced(ctx, lab, vip) {
 			return nil, fmt.Errorf("lab %s has no VIP %s: it has %v", lab.Name(), vip, vips)
 		}
 	}
@@ -101,6 +101,15 @@ func NewLab(ctx context.Context, lab Breakable, c LabConfig) (drill.Environment,
 		return newSegmentLab(ctx, m)
 	}
 	return &Lab{m}, nil
+}
+
+// isAnnounced reports whether a router has a route to an address. The lab's first configuration lacks the VIPs that were
+// added later, such as those of Kubernetes Services.
+func isAnnounced(ctx context.Context, lab Breakable, vip netip.Addr) bool {
+	return slices.ContainsFunc(lab.NodesOf(topo.RoleRouter), func(router netns.Node) bool {
+		hops, err := deploy.RouterNextHops(ctx, lab, router.Name, vip)
+		return err == nil && len(hops) > 0
+	})
 }
 
 // Name implements Environment.
