@@ -23,6 +23,7 @@ kind: Deployment
 metadata: {name: %[1]s}
 spec:
   replicas: %[2]d
+  minReadySeconds: 1
   selector: {matchLabels: {app: %[1]s}}
   template:
     metadata: {labels: {app: %[1]s}}
