@@ -8,6 +8,7 @@ package config
 
 import (
 	_ "embed" // for Reference and JSONSchema
+	"slices"
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/config/internal/objects"
@@ -42,9 +43,10 @@ type Config struct {
 }
 
 // HasObjects reports whether a configuration has anything besides settings: a VIP, neighbor, certificate,
-// listener or pool.
+// listener or pool, or a Kubernetes cluster in ARP mode, which needs none of them.
 func (c Config) HasObjects() bool {
-	return len(c.VIPs)+len(c.Neighbors)+len(c.Certificates)+len(c.Listeners)+len(c.Pools) > 0
+	return len(c.VIPs)+len(c.Neighbors)+len(c.Certificates)+len(c.Listeners)+len(c.Pools) > 0 ||
+		slices.ContainsFunc(c.Kubernetes, func(k Kubernetes) bool { return k.Mode == ModeARP })
 }
 
 // Steering keeps connections alive when a router rehashes its ECMP paths: a node that gets a packet of another node's

@@ -34,13 +34,13 @@ func TestWhatMayBeOldIsSaidToBe(t *testing.T) {
 	}
 }
 
-// The kind ends with an s that is no plural.
+// The kind ends with an s that is no plural. In ARP mode, a cluster is a whole document.
 func TestGetKubernetes(t *testing.T) {
 	n1 := runs(t, 1)[0]
 	kubeconfig := filepath.Join(t.TempDir(), "missing")
-	n1.must(t, "kubernetes: [{name: prod, kubeconfig: "+kubeconfig+", addresses: [203.0.113.0/24]}]\n", "apply", "-f", "-")
+	n1.must(t, "kubernetes: [{name: prod, kubeconfig: "+kubeconfig+", addresses: [203.0.113.0/24], mode: arp}]\n", "apply", "-f", "-")
 	for _, args := range []string{"get", "get kubernetes", "get Kubernetes prod"} {
-		if out := strings.Join(strings.Fields(n1.must(t, "", strings.Fields(args)...)), " "); !strings.Contains(out, "prod 203.0.113.0/24 bgp no node_ports "+kubeconfig) {
+		if out := strings.Join(strings.Fields(n1.must(t, "", strings.Fields(args)...)), " "); !strings.Contains(out, "prod 203.0.113.0/24 arp no node_ports "+kubeconfig) {
 			t.Errorf("%s prints %s", args, out)
 		}
 	}
