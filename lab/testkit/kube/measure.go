@@ -16,6 +16,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/pharos-lb/pharos/lab/subprocess"
 	"github.com/pharos-lb/pharos/lab/wait"
 )
 
@@ -48,6 +49,12 @@ func (c Cluster) Measure(ctx context.Context, w io.Writer, page string) error {
 	before, err := m.memory()
 	if err != nil {
 		return err
+	}
+	// The lab's server on b1 answers for all pods. Otherwise the nodes would keep looking for one that does.
+	for machine, route := range map[string]string{"b1": "local 10.245.0.0/16 dev lo", "tor1": "10.245.0.0/16 via " + workers()[0].addresses[0]} {
+		if _, err := subprocess.Output(c.Lab.InNetwork(ctx, machine, strings.Fields("ip route add "+route)...)); err != nil {
+			return err
+		}
 	}
 	for i := range manyServices {
 		var pods []string
