@@ -62,6 +62,7 @@ func TestKubernetes(t *testing.T) {
 			t.Error(err)
 		}
 	})()
+	k.followManual(openManual(t))
 	k.do(k.Connect(t.Context(), k.page, fmt.Sprintf("%s, %q", serviceRange4, serviceRange6)))
 	defer func() { s.t = t }()
 	for _, step := range []struct {
