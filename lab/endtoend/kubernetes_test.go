@@ -74,6 +74,7 @@ func TestKubernetes(t *testing.T) {
 		{"a Service's problem is an Event and blocks no other", k.problemsAreEvents},
 		{"the platform's apply leaves the Services alone", k.platformApplies},
 		{"a rolling update fails no connection", k.rollingUpdate},
+		{"a single pod moves to another node and fails no connection", k.singlePodMoves},
 		{"drills pass on a Service's VIP", k.drills},
 		{"killed leaders neither repeat nor change nor leak an address", k.leadersDie},
 		{"an expired watch fails no connection", k.watchesExpire},
@@ -303,6 +304,12 @@ func (k *kubeLab) servicesAnswer() {
 	if _, err := k.fetch(url); err == nil {
 		t.Error("a client outside the source ranges is served")
 	}
+	start := time.Now()
+	k.do(k.create(t.Context(), "quick"))
+	k.addresses("quick")
+	t.Logf("a new Service shows its address after %v", time.Since(start).Round(time.Millisecond))
+	k.url("quick")
+	t.Logf("and has given 30 answers after %v", time.Since(start).Round(time.Millisecond))
 	k.awaitRoutes()
 	for _, name := range []string{"foreign", "classless"} {
 		var text string
@@ -386,6 +393,17 @@ func (k *kubeLab) rollingUpdate() {
 	if now := k.version("n1"); now != version {
 		k.t.Errorf("changes of endpoints have made the versions from %d to %d", version, now)
 	}
+}
+
+// singlePodMoves replaces a Service's only server, since the old pod is deleted as soon as the new one is ready.
+func (k *kubeLab) singlePodMoves() {
+	on := func(node string) {
+		k.do(k.Apply(k.t.Context(), strings.NewReplacer("minReadySeconds: 1", "minReadySeconds: 0", "seconds: 5", "seconds: 3").Replace(kube.Deployment("single", 1, node))))
+		k.awaitRollout("single")
+	}
+	on("b1")
+	k.do(k.Apply(k.t.Context(), kube.Service("single", "", "selector: {app: single}, ports: [{port: 80}], externalTrafficPolicy: Local")))
+	k.underLoad(500, []string{k.url("single")}, func() { on("b2") })
 }
 
 func (k *kubeLab) drills() {

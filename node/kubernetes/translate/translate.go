@@ -230,11 +230,14 @@ func (t *translation) pool(key string, port *corev1.ServicePort, r *Result) conf
 		p.MaxFails = 3
 	case isLocal(service) && service.Spec.HealthCheckNodePort > 0:
 		p.HealthCheck = &config.HealthCheck{HTTP: "/healthz", Port: uint16(service.Spec.HealthCheckNodePort)}
+		// kube-proxy may learn of a node's first pod a second after Pharos. Until then it answers 503 and drops SYNs, which
+		// are sent again. By default, a pool would refuse its clients instead.
+		p.FailOpen = new(true)
 	case protocol == config.ProtocolTCP:
 		p.HealthCheck = &config.HealthCheck{}
 	}
 	if h := p.HealthCheck; h != nil { // A first check may come before kube-proxy knows the Service.
-		h.Rise, h.DownInterval = 1, 500*time.Millisecond
+		h.Rise, h.FastInterval, h.DownInterval = 1, 500*time.Millisecond, 500*time.Millisecond
 	}
 	if service.Spec.SessionAffinity == corev1.ServiceAffinityClientIP {
 		if p.Balance = config.BalanceSourceHash; !toPods(t.Cluster, port) {
