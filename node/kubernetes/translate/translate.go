@@ -95,12 +95,51 @@ type translation struct {
 // Services gives each claimed Service its addresses and objects. A Service keeps an address and a port as long as it
 // wants them. Whatever is wrong with one affects no other.
 func Services(in Input) Output {
+	// Services that swap their addresses would wait for each other forever. So all that request another address let go of
+	// theirs together. If one then does not get the new one, the translation is repeated, and that one holds on.
+	leaving, index := map[claim]bool{}, in.Present.Index()
+	for _, l := range in.Present.Listeners {
+		if l.Owner != in.Cluster.Owner() {
+			continue
+		}
+		if key, has := holderOf(index, l); in.Service[key] != nil {
+			asked, _ := requested(in.Service[key]) // choose reports the error.
+			if slices.ContainsFunc(asked, func(a netip.Addr) bool { return familyOf(a) == familyOf(has) && a != has }) {
+				leaving[claim{key, familyOf(has)}] = true
+			}
+		}
+	}
+	for {
+		out, before := translate(in, index, leaving), len(leaving)
+		maps.DeleteFunc(leaving, func(c claim, _ bool) bool {
+			asked, _ := requested(in.Service[c.key])
+			r := out.Results[c.key]
+			return r == nil || !slices.ContainsFunc(asked, func(a netip.Addr) bool { return familyOf(a) == c.family && slices.Contains(r.Addresses, a) })
+		})
+		if len(leaving) == before {
+			return out
+		}
+	}
+}
+
+// claim names a Service's address of one family.
+type claim struct {
+	key    string
+	family corev1.IPFamily
+}
+
+// holderOf returns the Service and the address of one of the owner's listeners.
+func holderOf(index *config.Index, l config.Listener) (key string, address netip.Addr) {
+	return index.Pool(l.Pool).Services[0].Service, index.VIP(l.VIP).Addresses[0]
+}
+
+func translate(in Input, index *config.Index, leaving map[claim]bool) Output {
 	t := &translation{
-		Input: in, index: in.Present.Index(), sockets: map[socket]string{},
+		Input: in, index: index, sockets: map[socket]string{},
 		vips: map[string]netip.Addr{}, listeners: map[string]config.Listener{}, pools: map[string]config.Pool{},
 		addresses: allocator{ranges: in.Cluster.Addresses, foreign: map[netip.Addr]string{}, users: map[netip.Addr]string{}, wanted: map[netip.Addr]bool{}},
 	}
-	out, held := Output{Results: map[string]*Result{}}, t.held()
+	out, held := Output{Results: map[string]*Result{}}, t.held(leaving)
 	for key, h := range held {
 		if t.Service[key] == nil {
 			out.Missing = append(out.Missing, key)
@@ -133,8 +172,8 @@ func Services(in Input) Output {
 	return out
 }
 
-// held returns what the Services have that may keep it, and marks that as taken.
-func (t *translation) held() map[string]*holding {
+// held returns what the Services have that may keep it, and marks that as taken, unless they are leaving it.
+func (t *translation) held(leaving map[claim]bool) map[string]*holding {
 	owner, all := t.Cluster.Owner(), map[string]*holding{}
 	for _, v := range t.Present.VIPs {
 		for _, a := range v.Addresses {
@@ -147,7 +186,7 @@ func (t *translation) held() map[string]*holding {
 		if l.Owner != owner {
 			continue
 		}
-		key, address := t.index.Pool(l.Pool).Services[0].Service, t.index.VIP(l.VIP).Addresses[0]
+		key, address := holderOf(t.index, l)
 		if service := t.Service[key]; service == nil && t.Gone(key) || service != nil && !Claims(t.Cluster, service) {
 			continue
 		}
@@ -155,7 +194,9 @@ func (t *translation) held() map[string]*holding {
 		if all[key], h.listeners = h, append(h.listeners, l); !slices.Contains(h.addresses, address) {
 			h.addresses = append(h.addresses, address)
 		}
-		t.addresses.users[address], t.sockets[socket{address, l.Port, l.Protocol}] = key, key
+		if !leaving[claim{key, familyOf(address)}] {
+			t.addresses.users[address], t.sockets[socket{address, l.Port, l.Protocol}] = key, key
+		}
 	}
 	return all
 }

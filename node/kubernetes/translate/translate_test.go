@@ -127,6 +127,24 @@ func TestAnotherNamespaceCannotShareAnAddress(t *testing.T) {
 	}
 }
 
+func TestTwoServicesSwapTheirAddresses(t *testing.T) {
+	const x, y = "198.51.100.66", "198.51.100.67"
+	for _, other := range []string{"shop/b", "blog/b"} {
+		w := newWorld(t, ranges)
+		a, b := w.create("shop/a", 80), w.create(other, 80)
+		a.Spec.LoadBalancerIP, b.Spec.LoadBalancerIP = x, y
+		w.sync()
+		a.Spec.LoadBalancerIP = y
+		if got := w.sync().Results; fmt.Sprint(got["shop/a"].Addresses, got[other]) != "["+x+"] ["+y+"]" {
+			t.Errorf("after one request: %v", got)
+		}
+		b.Spec.LoadBalancerIP = x
+		if got := w.sync().Results; fmt.Sprint(got["shop/a"], got[other]) != "["+y+"] ["+x+"]" {
+			t.Errorf("after both requests: %v", got)
+		}
+	}
+}
+
 func TestAFullRangeWaitsForADeletionButNotForALoss(t *testing.T) {
 	w := newWorld(t, ranges)
 	for _, name := range []string{"a", "b", "c", "d"} {
