@@ -38,6 +38,9 @@ const (
 	// repeatEvent is less than the hour for which an API server keeps an Event.
 	repeatEvent = 30 * time.Minute
 	writers     = 16
+	// After mostRewrites writes of the same addresses, a Service's status is left alone for holdContested. Two controllers
+	// would otherwise overwrite each other as fast as the API server allows.
+	mostRewrites, holdContested = 5, time.Minute
 )
 
 // addresses gives the Services of one cluster their addresses. A Service first gets the finalizer, then its objects in the
@@ -53,10 +56,17 @@ type addresses struct {
 	missing map[string]time.Time // since when the cluster lacks a Service that has objects
 	failed  expiring[string]     // why a Service could not be written
 	unbound map[string]string    // see Controller.Unbound
+	written expiring[written]    // by the Service's UID
+}
+
+// written is how often in a row the same addresses were written to a Service's status.
+type written struct {
+	addresses []netip.Addr
+	times     int
 }
 
 func newAddresses(f *follower) *addresses {
-	return &addresses{follower: f, refused: expiring[string]{}, deleted: expiring[bool]{}, failed: expiring[string]{}, warned: expiring[bool]{}}
+	return &addresses{follower: f, refused: expiring[string]{}, deleted: expiring[bool]{}, failed: expiring[string]{}, warned: expiring[bool]{}, written: expiring[written]{}}
 }
 
 // note records whether the newest event of a Service is its deletion.
@@ -96,13 +106,18 @@ func (a *addresses) assign(ctx context.Context, client *mirror.Client, state fsm
 	}
 	a.mu.Lock()
 	a.missing = missing
-	failed := a.failed.current()
+	failed, writes := a.failed.current(), a.written.current()
 	a.mu.Unlock()
 	a.warned.current()
 	var group errgroup.Group
 	group.SetLimit(writers)
 	for key, service := range o.Services {
 		result := out.Results[key]
+		last := writes[string(service.UID)]
+		contested := result != nil && last.times >= mostRewrites && slices.Equal(last.addresses, result.Addresses)
+		if contested {
+			result.Problems = append(result.Problems, translate.Problem{Reason: "StatusContested", Message: "another controller keeps overwriting its status: make that one ignore this Service"})
+		}
 		if result != nil {
 			for _, p := range result.Problems {
 				problems = append(problems, key+": "+p.Message)
@@ -112,7 +127,7 @@ func (a *addresses) assign(ctx context.Context, client *mirror.Client, state fsm
 			pending++
 		}
 		if failed[key] == "" {
-			a.write(ctx, &group, client, key, service, result)
+			a.write(ctx, &group, client, key, service, result, contested)
 		}
 	}
 	_ = group.Wait() // The writers keep their errors.
@@ -203,7 +218,7 @@ func servicesIn(changes []diff.Change, configs ...config.Config) string {
 }
 
 // write starts the calls that bring a Service's finalizer, status and Events up to date. result is nil if it has no objects.
-func (a *addresses) write(ctx context.Context, group *errgroup.Group, client *mirror.Client, key string, service *corev1.Service, result *translate.Result) {
+func (a *addresses) write(ctx context.Context, group *errgroup.Group, client *mirror.Client, key string, service *corev1.Service, result *translate.Result, contested bool) {
 	call := func(what string, do func() error) {
 		group.Go(func() error {
 			// After a conflict, the watch brings the Service's next version.
@@ -216,7 +231,13 @@ func (a *addresses) write(ctx context.Context, group *errgroup.Group, client *mi
 		})
 	}
 	update := func(finalizers []string, addresses []netip.Addr) {
-		call("its status cannot be written", func() error { return client.Update(ctx, service, finalizers, addresses) })
+		call("its status cannot be written", func() error {
+			err := client.Update(ctx, service, finalizers, addresses)
+			if err == nil {
+				a.countWrite(service, addresses)
+			}
+			return err
+		})
 	}
 	others := slices.DeleteFunc(slices.Clone(service.Finalizers), func(f string) bool { return f == translate.Finalizer })
 	switch claimed, marked := translate.Claims(a.cluster, service), len(others) < len(service.Finalizers); {
@@ -224,7 +245,7 @@ func (a *addresses) write(ctx context.Context, group *errgroup.Group, client *mi
 		update(append(others, translate.Finalizer), translate.Shown(service))
 	case !claimed && marked:
 		update(others, nil)
-	case claimed && !equality.Semantic.DeepEqual(service.Status.LoadBalancer.Ingress, translate.Ingress(service, result.Addresses)):
+	case claimed && !contested && !equality.Semantic.DeepEqual(service.Status.LoadBalancer.Ingress, translate.Ingress(service, result.Addresses)):
 		update(service.Finalizers, result.Addresses)
 	}
 	for _, p := range cmp.Or(result, &translate.Result{}).Problems {
@@ -235,6 +256,16 @@ func (a *addresses) write(ctx context.Context, group *errgroup.Group, client *mi
 		a.warned.put(id, true, repeatEvent)
 		call("its Event cannot be created", func() error { return client.Warn(ctx, service, a.Self, p.Reason, p.Message) })
 	}
+}
+
+func (a *addresses) countWrite(service *corev1.Service, addresses []netip.Addr) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	id, now := string(service.UID), written{addresses, 1}
+	if last := a.written[id].value; slices.Equal(last.addresses, addresses) {
+		now.times += last.times
+	}
+	a.written.put(id, now, holdContested)
 }
 
 // expiring is a map whose entries expire.

@@ -210,6 +210,9 @@ func (f *follower) endpointsOf(wanted config.ServiceServers, o mirror.Objects) (
 		return nil, true, fmt.Errorf("a pool uses its port %d, which it does not have", wanted.Port)
 	}
 	found, complete := translate.Endpoints(f.cluster, service, port, o.Slices[wanted.Service], o.Nodes)
+	if len(found) == 0 {
+		return found, complete, translate.CheckNodes(f.cluster, service, port, o.Nodes)
+	}
 	return found, complete, nil
 }
 

@@ -4,7 +4,13 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -115,6 +121,51 @@ func TestAListenerThatNodesRefuseBlocksNoOtherService(t *testing.T) {
 	out, err := l.addresses.commit(t.Context(), l.state, l.objects)
 	if got := fmt.Sprint(out.Results["shop/bgp"].Problems); err != nil || len(l.state.Snapshot.Config.Listeners) != 1 || got != "[{PortRefused port 179/TCP is not served: BGP has it}]" {
 		t.Errorf("the problems are %s, %v, with\n%s", got, err, l.state.Snapshot.Config.Excerpt())
+	}
+}
+
+func TestTheStatusSaysWhenAllNodesAreExcluded(t *testing.T) {
+	l := newLeader(t)
+	l.create("web", 80)
+	l.objects.Services["shop/web"].Spec.Ports[0].NodePort = 30080
+	l.objects.Nodes = map[string]*corev1.Node{"only": {
+		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{corev1.LabelNodeExcludeBalancers: ""}},
+		Status:     corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "10.0.0.1"}}},
+	}}
+	l.wantServers("with the label", 0)
+	if got := fmt.Sprint(l.state.Kubernetes["prod"].Problems); !strings.Contains(got, corev1.LabelNodeExcludeBalancers) {
+		t.Errorf("the problems are %s", got)
+	}
+}
+
+func TestAStatusThatAnotherControllerOverwritesIsNotWrittenEndlessly(t *testing.T) {
+	var patches, events atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPatch {
+			patches.Add(1)
+		} else {
+			events.Add(1)
+		}
+	}))
+	defer server.Close()
+	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
+	text := fmt.Appendf(nil, "clusters: [{name: c, cluster: {server: %q}}]\ncontexts: [{name: c, context: {cluster: c}}]\ncurrent-context: c\n", server.URL)
+	if err := os.WriteFile(kubeconfig, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	client, err := mirror.NewClient(kubeconfig)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := newLeader(t)
+	l.create("web", 80)
+	for range 20 { // The Service never shows what was written.
+		if err := l.addresses.assign(t.Context(), client, l.state, l.objects); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := fmt.Sprint(l.state.Kubernetes["prod"].Problems); patches.Load() != mostRewrites || events.Load() != 1 || !strings.Contains(got, "another controller") {
+		t.Errorf("%d writes and %d Events, and the problems are %s", patches.Load(), events.Load(), got)
 	}
 }
 

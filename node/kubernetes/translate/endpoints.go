@@ -2,6 +2,7 @@ package translate
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -58,6 +59,15 @@ func Endpoints(cluster config.Kubernetes, service *corev1.Service, port *corev1.
 		found, complete = anyNodes(nodes, family, port), len(nodes) > 0
 	}
 	return found, complete || len(found) > 0
+}
+
+// CheckNodes returns an error if a port is served at node ports, but none of the cluster's nodes can be used for that.
+func CheckNodes(cluster config.Kubernetes, service *corev1.Service, port *corev1.ServicePort, nodes map[string]*corev1.Node) error {
+	family := familiesOf(service)[0]
+	if toPods(cluster, port) || len(nodes) == 0 || len(anyNodes(nodes, family, port)) > 0 {
+		return nil
+	}
+	return fmt.Errorf("no node can take its traffic: one needs an %s address, and must not have the label %s", family, corev1.LabelNodeExcludeBalancers)
 }
 
 // podsOf returns the node of each ready pod, by the pod's address. Without one, it returns the terminating pods that
