@@ -245,7 +245,7 @@ func (a *addresses) write(ctx context.Context, group *errgroup.Group, client *mi
 		update(append(others, translate.Finalizer), translate.Shown(service))
 	case !claimed && marked:
 		update(others, nil)
-	case claimed && !contested && !equality.Semantic.DeepEqual(service.Status.LoadBalancer.Ingress, translate.Ingress(service, result.Addresses)):
+	case claimed && !contested && !result.Foreign && !equality.Semantic.DeepEqual(service.Status.LoadBalancer.Ingress, translate.Ingress(service, result.Addresses)):
 		update(service.Finalizers, result.Addresses)
 	}
 	for _, p := range cmp.Or(result, &translate.Result{}).Problems {

@@ -185,7 +185,7 @@ func (f *follower) copyEndpoints(ctx context.Context, state fsm.State, o mirror.
 			problems = append(problems, wanted.Service+": "+err.Error())
 		}
 		// A Service that has lost its last server by a gap in a list keeps them.
-		if certain = certain || known && (lost[wanted.Service] || settled && !f.addresses.isMissing(wanted.Service)); certain && (!known || !maps.Equal(was, now)) {
+		if certain = certain || lost[wanted.Service] || settled && !f.addresses.isMissing(wanted.Service); !known || certain && !maps.Equal(was, now) {
 			found[source] = now
 		}
 	}

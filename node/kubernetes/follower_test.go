@@ -93,7 +93,7 @@ func TestAGapInAListKeepsTheServersForAWhileButADeletionDoesNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLeader(t)
 		l.wantServers("before the Service exists", 0)
-		if got := fmt.Sprint(l.state.Kubernetes["prod"].Problems); len(l.state.Endpoints) > 0 || got != "[shop/web: a pool uses this Service, but the cluster does not have it]" {
+		if got := fmt.Sprint(l.state.Kubernetes["prod"].Problems); l.state.Endpoints["prod/shop/web/80/tcp"] == nil || got != "[shop/web: a pool uses this Service, but the cluster does not have it]" {
 			t.Errorf("the endpoints are %v, and the problems %s", l.state.Endpoints, got)
 		}
 		l.create("web", 80)

@@ -63,7 +63,10 @@ func (a *allocator) choose(key string, service *corev1.Service, family corev1.IP
 		return present, nil
 	}
 	// The address of an earlier load balancer, or from before a restore of Pharos, stays.
-	if earlier := of(Shown(service)); earlier.IsValid() && a.refusal(key, earlier) == "" {
+	if earlier := of(Shown(service)); earlier.IsValid() {
+		if why := a.refusal(key, earlier); why != "" {
+			return netip.Addr{}, &Problem{"AddressNotKept", fmt.Sprintf("its address %s cannot be taken over, since %s: add its range, or request another address with the annotation %s", earlier, why, AddressesAnnotation)}
+		}
 		return earlier, nil
 	}
 	if free := a.free(key, family); free.IsValid() {

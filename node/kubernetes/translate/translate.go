@@ -51,6 +51,8 @@ type Result struct {
 	Addresses []netip.Addr
 	Listeners []string
 	Problems  []Problem
+	// Foreign says that its status must stay, since it shows an address that another load balancer may still serve.
+	Foreign bool
 }
 
 // Problem becomes an Event of a Service.
@@ -62,11 +64,11 @@ func (r *Result) problem(reason, format string, args ...any) {
 	}
 }
 
-// Claims reports whether a Service should have an address.
+// Claims reports whether a Service should have an address. One that was claimed by default_class stays so, or a rollback would take its address.
 func Claims(cluster config.Kubernetes, service *corev1.Service) bool {
 	class := service.Spec.LoadBalancerClass
 	return len(cluster.Addresses) > 0 && service.Spec.Type == corev1.ServiceTypeLoadBalancer && service.DeletionTimestamp == nil &&
-		(class == nil && cluster.DefaultClass || class != nil && *class == Class)
+		(class == nil && (cluster.DefaultClass || slices.Contains(service.Finalizers, Finalizer)) || class != nil && *class == Class)
 }
 
 // socket is what only one listener can have.
@@ -225,6 +227,8 @@ func (t *translation) service(key string, has []netip.Addr) *Result {
 				break
 			}
 		}
+		inFamily := func(a netip.Addr) bool { return familyOf(a) == family }
+		r.Foreign = r.Foreign || slices.ContainsFunc(Shown(service), inFamily) && !slices.ContainsFunc(slices.Concat(has, r.Addresses), inFamily)
 	}
 	return r
 }

@@ -95,12 +95,13 @@ func TestWhatAServiceGets(t *testing.T) {
 			request(s, free)
 			s.Spec.Ports = append(s.Spec.Ports, corev1.ServicePort{Port: 9, Protocol: corev1.ProtocolSCTP})
 		}, "[" + free + "] UnsupportedProtocol"},
-		"affinity at node ports": {func(s *corev1.Service) { request(s, free); s.Spec.SessionAffinity = corev1.ServiceAffinityClientIP }, "[" + free + "] PartialAffinity"},
-		"another PROXY version":  {func(s *corev1.Service) { request(s, free); s.Annotations[ProxyAnnotation] = "true" }, "[" + free + "] InvalidAnnotation"},
-		"another class":          {func(s *corev1.Service) { s.Spec.LoadBalancerClass = new("other") }, "<nil>"},
-		"no class":               {func(s *corev1.Service) { s.Spec.LoadBalancerClass = nil }, "<nil>"},
-		"no finalizer yet":       {func(s *corev1.Service) { s.Finalizers = nil }, "<nil>"},
-		"a deletion":             {func(s *corev1.Service) { s.DeletionTimestamp = new(metav1.Now()) }, "<nil>"},
+		"affinity at node ports":  {func(s *corev1.Service) { request(s, free); s.Spec.SessionAffinity = corev1.ServiceAffinityClientIP }, "[" + free + "] PartialAffinity"},
+		"another PROXY version":   {func(s *corev1.Service) { request(s, free); s.Annotations[ProxyAnnotation] = "true" }, "[" + free + "] InvalidAnnotation"},
+		"another class":           {func(s *corev1.Service) { s.Spec.LoadBalancerClass = new("other") }, "<nil>"},
+		"no class":                {func(s *corev1.Service) { s.Spec.LoadBalancerClass, s.Finalizers = nil, nil }, "<nil>"},
+		"once claimed by default": {func(s *corev1.Service) { s.Spec.LoadBalancerClass = nil; request(s, free) }, "[" + free + "]"},
+		"no finalizer yet":        {func(s *corev1.Service) { s.Finalizers = nil }, "<nil>"},
+		"a deletion":              {func(s *corev1.Service) { s.DeletionTimestamp = new(metav1.Now()) }, "<nil>"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, ranges)
@@ -214,4 +215,16 @@ func TestNoAddressIsGivenTwiceChangedOrLeaked(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestATakeoverNeverChangesAnAddress(t *testing.T) {
+	w := newWorld(t, ranges)
+	for key, address := range map[string]string{"a/first": "198.51.100.66", "a/same-port": "198.51.100.66", "b/shared": "198.51.100.66", "c/outside": "192.0.2.1"} {
+		w.create(key, 80).Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: address}}
+	}
+	for key, r := range w.sync().Results {
+		if waits := key != "a/first"; r.Foreign != waits || waits != (len(r.Addresses) == 0) || waits != (len(r.Problems) == 1) {
+			t.Errorf("%s gets %v, and Foreign is %v", key, r, r.Foreign)
+		}
+	}
 }
