@@ -243,6 +243,8 @@ func (a *addresses) write(ctx context.Context, group *errgroup.Group, client *mi
 	switch claimed, marked := translate.Claims(a.cluster, service), len(others) < len(service.Finalizers); {
 	case claimed && !marked:
 		update(append(others, translate.Finalizer), translate.Shown(service))
+	case len(a.cluster.Addresses) == 0 && service.DeletionTimestamp == nil:
+		// It only supplies servers, so the finalizer and the address may be those of another Pharos.
 	case !claimed && marked:
 		update(others, nil)
 	case claimed && !contested && !result.Foreign && !equality.Semantic.DeepEqual(service.Status.LoadBalancer.Ingress, translate.Ingress(service, result.Addresses)):
