@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/lab/deploy/backend"
+	"github.com/pharos-lb/pharos/lab/netns"
 	"github.com/pharos-lb/pharos/lab/testkit/kube"
 	"github.com/pharos-lb/pharos/lab/wait"
 )
@@ -422,6 +423,21 @@ func (k *kubeLab) create(ctx context.Context, name string) error {
 		"loadBalancerClass": "pharos-lb.github.io/pharos", "selector": {"app": "web"}, "ports": [{"port": 80}], "allocateLoadBalancerNodePorts": false}}`, name)), nil)
 }
 
+// restart starts a node again until it answers, as systemd does. The last threads of a killed process may still hold its ports.
+func (k *kubeLab) restart(node string, signal os.Signal) {
+	k.t.Helper()
+	k.end(node, signal)
+	k.await(node+" to be back", func() error {
+		if err := k.lab.Start(k.t.Context(), node); err != nil && !errors.Is(err, netns.ErrRunning) {
+			return err
+		}
+		if r := k.on(node, "pharos", "get", "vips", "web"); r.code != 0 {
+			return errors.New(r.stderr)
+		}
+		return nil
+	})
+}
+
 var sessionUp = regexp.MustCompile(`established +up`)
 
 func (k *kubeLab) leadersDie() {
@@ -474,14 +490,7 @@ func (k *kubeLab) leadersDie() {
 			}
 			return nil
 		})
-		k.end(leader, syscall.SIGKILL)
-		k.start(leader)
-		k.await(leader+" to be back", func() error {
-			if r := k.on(leader, "pharos", "get", "vips", "web"); r.code != 0 {
-				return errors.New(r.stderr)
-			}
-			return nil
-		})
+		k.restart(leader, syscall.SIGKILL)
 	}
 	stop()
 	for i := max(1, created-kept+1); i <= created; i++ {
@@ -548,8 +557,7 @@ func (k *kubeLab) outageAndRestore() {
 		k.do(k.Stop(ctx))
 		k.awaitStatus("n1", "10.0.23.2:6443")
 		leader := k.leader("n1")
-		k.end(leader, syscall.SIGTERM)
-		k.start(leader)
+		k.restart(leader, syscall.SIGTERM)
 		k.await(leader+" to announce the Services without an API server", func() error {
 			if now, _ := k.routed(); !slices.Equal(now, before) {
 				return fmt.Errorf("all nodes announce %v of %v", now, before)
