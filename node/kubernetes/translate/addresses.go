@@ -109,6 +109,7 @@ func (a *allocator) free(key string, family corev1.IPFamily) netip.Addr {
 // requested returns the addresses that a Service asks for. MetalLB's annotations count too, so that manifests can stay.
 func requested(service *corev1.Service) (all []netip.Addr, err error) {
 	notes := service.Annotations
+	//lint:ignore SA1019 The field is deprecated, but many charts still set it.
 	text := cmp.Or(notes[AddressesAnnotation], notes["metallb.io/loadBalancerIPs"], notes["metallb.universe.tf/loadBalancerIPs"], service.Spec.LoadBalancerIP)
 	for word := range strings.FieldsFuncSeq(text, isSeparator) {
 		a, err := netip.ParseAddr(word)

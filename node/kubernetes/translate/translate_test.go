@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -80,7 +81,7 @@ func TestWhatAServiceGets(t *testing.T) {
 		change func(s *corev1.Service)
 		want   string
 	}{
-		"a requested address":       {func(s *corev1.Service) { s.Spec.LoadBalancerIP = free }, "[" + free + "]"},
+		"a requested address":       {func(s *corev1.Service) { _ = json.Unmarshal([]byte(`{"loadBalancerIP": "`+free+`"}`), &s.Spec) }, "[" + free + "]"},
 		"MetalLB's annotation":      {func(s *corev1.Service) { s.Annotations["metallb.io/loadBalancerIPs"] = free }, "[" + free + "]"},
 		"the address that it shows": {func(s *corev1.Service) { s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: free}} }, "[" + free + "]"},
 		"both families":             {func(s *corev1.Service) { s.Spec.IPFamilies = both; request(s, "2001:db8::2, "+free) }, "[" + free + " 2001:db8::2]"},
@@ -119,8 +120,8 @@ func TestAnotherNamespaceCannotShareAnAddress(t *testing.T) {
 	w := newWorld(t, ranges)
 	w.create("shop/web", 443)
 	w.create("blog/web", 80).Finalizers = nil
-	w.services["blog/web"].Spec.LoadBalancerIP = "198.51.100.66"
-	w.services["shop/web"].Spec.LoadBalancerIP = "198.51.100.66"
+	w.services["blog/web"].Annotations[AddressesAnnotation] = "198.51.100.66"
+	w.services["shop/web"].Annotations[AddressesAnnotation] = "198.51.100.66"
 	w.sync()
 	w.services["blog/web"].Finalizers = []string{Finalizer}
 	if got := w.sync().Results["blog/web"].String(); got != "[] AddressUnavailable" {
@@ -133,13 +134,13 @@ func TestTwoServicesSwapTheirAddresses(t *testing.T) {
 	for _, other := range []string{"shop/b", "blog/b"} {
 		w := newWorld(t, ranges)
 		a, b := w.create("shop/a", 80), w.create(other, 80)
-		a.Spec.LoadBalancerIP, b.Spec.LoadBalancerIP = x, y
+		a.Annotations[AddressesAnnotation], b.Annotations[AddressesAnnotation] = x, y
 		w.sync()
-		a.Spec.LoadBalancerIP = y
+		a.Annotations[AddressesAnnotation] = y
 		if got := w.sync().Results; fmt.Sprint(got["shop/a"].Addresses, got[other]) != "["+x+"] ["+y+"]" {
 			t.Errorf("after one request: %v", got)
 		}
-		b.Spec.LoadBalancerIP = x
+		b.Annotations[AddressesAnnotation] = x
 		if got := w.sync().Results; fmt.Sprint(got["shop/a"], got[other]) != "["+y+"] ["+x+"]" {
 			t.Errorf("after both requests: %v", got)
 		}
@@ -195,11 +196,11 @@ func TestNoAddressIsGivenTwiceChangedOrLeaked(t *testing.T) {
 				delete(w.services, key)
 			} else {
 				s := w.create(key, rapid.SliceOfNDistinct(rapid.Int32Range(80, 82), 1, 2, rapid.ID).Draw(t, "ports")...)
-				s.Spec.LoadBalancerIP = rapid.SampledFrom([]string{"", "", "198.51.100.64", "198.51.100.66"}).Draw(t, "request")
+				s.Annotations[AddressesAnnotation] = rapid.SampledFrom([]string{"", "", "198.51.100.64", "198.51.100.66"}).Draw(t, "request")
 			}
 			out, users := w.sync(), map[netip.Addr]string{}
 			for _, other := range slices.Sorted(maps.Keys(out.Results)) {
-				r, wanted := out.Results[other], w.services[other].Spec.LoadBalancerIP
+				r, wanted := out.Results[other], w.services[other].Annotations[AddressesAnnotation]
 				if was := before[other]; other != key && was != nil && len(was.Addresses) > 0 && !slices.Equal(was.Addresses, r.Addresses) && fmt.Sprint(r.Addresses) != "["+wanted+"]" {
 					t.Fatalf("a change of %s has moved %s from %v to %v", key, other, was, r)
 				}
