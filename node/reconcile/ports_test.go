@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -83,12 +84,13 @@ func TestManyPortsInUseAreRetriedInTurn(t *testing.T) {
 		synctest.Wait()
 		p.occupy(ports[:len(ports)-1]...)
 		p.mu.Lock()
-		attempts, refuse := 0, p.refuse
-		p.refuse = func(c proxy.Config) error { attempts++; return refuse(c) }
+		var attempts atomic.Int32
+		refuse := p.refuse
+		p.refuse = func(c proxy.Config) error { attempts.Add(1); return refuse(c) }
 		p.mu.Unlock()
 		r.Offer(sharedByServices(2, ports...))
-		if synctest.Wait(); attempts != 1 {
-			t.Errorf("a change takes %d attempts, want 1", attempts)
+		if synctest.Wait(); attempts.Load() != 1 {
+			t.Errorf("a change takes %d attempts, want 1", attempts.Load())
 		}
 		if time.Sleep(time.Minute); len(r.View().Unbound) != len(ports)-1 {
 			t.Errorf("%d of %d ports are left out, though the last one is free", len(r.View().Unbound), len(ports))
