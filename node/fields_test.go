@@ -54,6 +54,8 @@ func TestNoFieldIsIgnored(t *testing.T) {
 		plain  diag.FieldErrors
 		// Grants limit what is valid, and the tests of cluster/config say how.
 		grants string
+		// The leader's controller gets the clusters and the VIPs of their Services: see the tests of package kubernetes.
+		clusters string
 	}
 	carried := func() outcome {
 		state, err := plan.BGPState(c, self, func(string) bool { return true })
@@ -74,6 +76,10 @@ func TestNoFieldIsIgnored(t *testing.T) {
 		}
 		o.plain = advice.PlainKeyErrors(c, func(string) bool { return false })
 		o.grants = fmt.Sprint(c.Owners)
+		o.clusters = fmt.Sprint(fsm.KubernetesOf(fsm.Desired{Snapshot: config.Snapshot{Config: c}}))
+		for _, v := range c.VIPs {
+			o.clusters += v.Owner
+		}
 		o.probe = plan.ProbeTargets(c)
 		o.registry, _ = new(registry.Syncer).Job(fsm.State{Desired: fsm.Desired{Snapshot: config.Snapshot{Config: c}}})
 		o.steer, _ = plan.SteeringTable(c, self, nil, nil, nil)
