@@ -22,6 +22,7 @@ import (
 type Config struct {
 	VIPs         []VIP         `json:"vips" empty:"ok"`                    // the virtual IP addresses that clients connect to
 	Neighbors    []Neighbor    `json:"neighbors" empty:"ok"`               // the BGP routers that the VIPs are announced to
+	Nodes        []Node        `json:"nodes" empty:"ok" max:"1000"`        // the zones, weights and AS numbers of individual nodes
 	Certificates []Certificate `json:"certificates" empty:"ok" max:"1000"` // the TLS certificates of listeners and pools
 	Listeners    []Listener    `json:"listeners" empty:"ok"`               // the ports of the VIPs (frontends), and how their traffic is handled
 	Pools        []Pool        `json:"pools" empty:"ok"`                   // the groups of backend servers (upstreams)
@@ -105,7 +106,7 @@ func (c Config) Clone() Config { return schema.DeepCopy(c) }
 func (c Config) Is(other Config) bool {
 	return objects.SameList(c.VIPs, other.VIPs) && objects.SameList(c.Neighbors, other.Neighbors) && objects.SameList(c.Certificates, other.Certificates) &&
 		objects.SameList(c.Listeners, other.Listeners) && objects.SameList(c.Pools, other.Pools) && objects.SameList(c.Owners, other.Owners) && objects.SameList(c.Kubernetes, other.Kubernetes) &&
-		c.Steering == other.Steering && c.History == other.History && c.Registry == other.Registry &&
+		objects.SameList(c.Nodes, other.Nodes) && c.Steering == other.Steering && c.History == other.History && c.Registry == other.Registry &&
 		c.AccessLog == other.AccessLog && c.Tracing == other.Tracing
 }
 
@@ -114,7 +115,7 @@ func (c Config) Is(other Config) bool {
 func (c Config) Sharing(other Config) Config {
 	c.VIPs, c.Neighbors = objects.Share(other.VIPs, c.VIPs), objects.Share(other.Neighbors, c.Neighbors)
 	c.Certificates, c.Owners = objects.Share(other.Certificates, c.Certificates), objects.Share(other.Owners, c.Owners)
-	c.Kubernetes = objects.Share(other.Kubernetes, c.Kubernetes)
+	c.Kubernetes, c.Nodes = objects.Share(other.Kubernetes, c.Kubernetes), objects.Share(other.Nodes, c.Nodes)
 	c.Listeners, c.Pools = objects.Share(other.Listeners, c.Listeners), objects.Share(other.Pools, c.Pools)
 	return c
 }

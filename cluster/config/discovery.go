@@ -153,6 +153,7 @@ type DNSServers struct {
 	Max         int      `json:"max" default:"100" range:"1..1000"`       // the maximum number of servers, chosen by priority and then by address
 	Weight      *int     `json:"weight" default:"1" range:"0..256"`       // the weight of each server; with 1, the weights of SRV records apply
 	Backup      bool     `json:"backup"`                                  // makes them backup servers, which are used only when no primary is available
+	Zone        string   `json:"zone" format:"name"`                      // where they are, like zone of a single server
 	Unchecked   bool     `json:"unchecked"`                               // excludes them from the pool's health check
 	MaxRequests int      `json:"max_requests" range:"0..10000000"`        // the limit of concurrent requests for each server, like max_requests of a single server
 	// Connection overrides the pool's connection settings for these servers. Default: the pool's settings.

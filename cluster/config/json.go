@@ -72,6 +72,8 @@ func (c Config) marshal(known generations) (b []string, next cacheTable, fresh b
 			b, added, err = appendList(b, f.Key, c.VIPs, known, next)
 		case "neighbors":
 			b, added, err = appendList(b, f.Key, c.Neighbors, known, next)
+		case "nodes":
+			b, added, err = appendList(b, f.Key, c.Nodes, known, next)
 		case "certificates":
 			b, added, err = appendList(b, f.Key, c.Certificates, known, next)
 		case "listeners":
@@ -314,6 +316,8 @@ func scanConfig(s *yamldoc.JSONScanner) (Config, bool) {
 			is, ok = readList(s, key, &c.Listeners, func(c Config) []Listener { return c.Listeners }, known, next)
 		case "pools":
 			is, ok = readList(s, key, &c.Pools, func(c Config) []Pool { return c.Pools }, known, next)
+		case "nodes":
+			is, ok = readList(s, key, &c.Nodes, func(c Config) []Node { return c.Nodes }, known, next)
 		case "kubernetes":
 			is, ok = readList(s, key, &c.Kubernetes, func(c Config) []Kubernetes { return c.Kubernetes }, known, next)
 		case "owners":

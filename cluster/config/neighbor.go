@@ -14,12 +14,18 @@ import (
 
 // Neighbor is a BGP peer: a router that the nodes announce VIPs to.
 type Neighbor struct {
-	Name     string        `json:"name" required:"true" format:"name"`                                   // the name by which VIPs and commands refer to the neighbor
-	Address  netip.Addr    `json:"address" required:"true"`                                              // the router's IP address
+	Name    string     `json:"name" required:"true" format:"name"` // the name by which VIPs and commands refer to the neighbor
+	Address netip.Addr `json:"address" required:"true"`            // the router's IP address
+	// Interface is the nodes' network interface to the router. Alone, it means BGP unnumbered: each node finds the router's
+	// link-local address, and announces IPv4 and IPv6 VIPs over that session (RFC 8950). With `gateway`, it selects one
+	// of several default gateways.
+	Interface string `json:"interface" format:"interface"`
+	// Gateway makes each node peer with its own default gateway of this address family, instead of `address`.
+	Gateway  Family        `json:"gateway" words:"ipv4 ipv6"`
 	Port     uint16        `json:"port" default:"179" filled:"true" range:"1..65535"`                    // the router's BGP port; with `passive`, the port on which the nodes listen
 	ASN      uint32        `json:"asn" required:"true" range:"1..4294967294"`                            // the router's AS number (remote AS)
 	LocalASN uint32        `json:"local_asn" required:"true" range:"1..4294967294"`                      // the nodes' AS number in sessions with this router
-	Nodes    []string      `json:"nodes" required:"true" format:"name" least:"name at least one node"`   // the nodes that peer with this router
+	Nodes    []string      `json:"nodes" format:"name" least:"name at least one node"`                   // the nodes that peer with this router; default: all
 	HoldTime time.Duration `json:"hold_time" default:"3s" filled:"true" range:"3s..65535s" whole:"true"` // the BGP hold time (RFC 4271 4.2), in whole seconds: the session fails if no message arrives for this long
 	// ConnectRetry is the longest wait before a lost session is retried, in whole seconds.
 	ConnectRetry time.Duration `json:"connect_retry" default:"1s" filled:"true" range:"1s..3600s" whole:"true"`
@@ -54,6 +60,11 @@ type Neighbor struct {
 	// must have the matching role: customer goes with provider, rs with rs-client, and peer with peer. It works only with
 	// eBGP. Default: no role is sent.
 	LocalRole Role `json:"local_role" words:"customer provider peer rs rs-client"`
+	// AnnounceNode makes each node also announce those of its own addresses that are on `lo`, even while it is drained.
+	// Default: true with BGP unnumbered.
+	AnnounceNode *bool `json:"announce_node"`
+	// SlowStart is the time over which a node that joins or returns raises its link bandwidth to its full weight. Default: off.
+	SlowStart time.Duration `json:"slow_start" range:"1s..1h" off:"0s"`
 	// BFD enables Bidirectional Forwarding Detection (RFC 5880, 5881, 5883), with which a node and the router detect each
 	// other's failure within a fraction of a second. It must also be enabled on the router. Default: off.
 	BFD *BFD `json:"bfd" null:"write {} for the defaults, or remove it for no BFD"`
@@ -67,6 +78,22 @@ type Role string
 type BFD struct {
 	Interval   time.Duration `json:"interval" default:"50ms" filled:"true" range:"10ms..10s"` // the time between packets, before jitter; under 50ms a busy node may be mistaken for a dead one
 	Multiplier int           `json:"multiplier" default:"3" filled:"true" range:"2..255"`     // the number of intervals without a packet after which the session fails
+}
+
+// SelectsNode reports whether a node peers with the neighbor.
+func (n Neighbor) SelectsNode(node string) bool {
+	return len(n.Nodes) == 0 || slices.Contains(n.Nodes, node)
+}
+
+// Unnumbered reports whether the session runs between link-local addresses.
+func (n Neighbor) Unnumbered() bool { return n.Interface != "" && n.Gateway == "" }
+
+// AnnouncesNode reports whether the nodes announce their own addresses to the neighbor.
+func (n Neighbor) AnnouncesNode() bool {
+	if n.AnnounceNode == nil {
+		return n.Unnumbered()
+	}
+	return *n.AnnounceNode
 }
 
 // SourceOf returns the address that a node uses for its session with the neighbor. It is

@@ -21,6 +21,7 @@ type Server struct {
 	Address     Endpoint `json:"address" required:"true" format:"server_address"`
 	Weight      *int     `json:"weight" default:"1" filled:"true" range:"0..256"` // the server's share of the traffic, relative to the other servers; with 0, it gets no new requests
 	Backup      bool     `json:"backup"`                                          // makes it a backup server, which is used only when no primary is available; see all_backups
+	Zone        string   `json:"zone" format:"name"`                              // where the server is; a node of another zone uses it only if too few servers of its own are healthy; default: it counts as in every zone
 	Unchecked   bool     `json:"unchecked"`                                       // excludes the server from the pool's health check, so it counts as healthy; use it for a backup that only shows an error page
 	MaxRequests int      `json:"max_requests" range:"0..10000000"`                // the limit of concurrent requests to this server; it overrides the pool's max_requests_per_server unless it is 0
 	// CheckPort is the port for this server's health check, instead of health_check.port: for example, with several

@@ -63,7 +63,7 @@ func (c *Checker) Changed(one Config) {
 	relations{c, one}.forwarding()
 }
 
-// Network checks the VIPs, the neighbors, the grants and the Kubernetes clusters.
+// Network checks the VIPs, the neighbors, the nodes, the grants and the Kubernetes clusters.
 func (c *Checker) Network(cfg Config) {
 	c.withCredentials(Config{VIPs: cfg.VIPs}, func(cfg Config) {
 		c.section("vips", cfg)
@@ -71,6 +71,8 @@ func (c *Checker) Network(cfg Config) {
 	})
 	c.section("neighbors", cfg)
 	checkNeighbors(c, cfg.Neighbors)
+	c.section("nodes", cfg)
+	checkNodes(c, cfg.Nodes)
 	c.section("owners", cfg)
 	c.section("kubernetes", cfg)
 	checkKubernetes(c, cfg)

@@ -18,6 +18,14 @@ const (
 	ModeARP Mode = "arp" // one node at a time answers for it on its link, by ARP or, for IPv6, by NDP (a floating IP)
 )
 
+// Site is the role of a cluster among the sites that announce a VIP.
+type Site string
+
+const (
+	SiteActive  Site = "active"  // it shares the traffic with the other active sites
+	SiteStandby Site = "standby" // it gets traffic only if no active site can serve it
+)
+
 // VIP is a virtual IP: a service address that the nodes share, with IPv4, IPv6 or both.
 type VIP struct {
 	Name string `json:"name" required:"true" format:"name"` // the name by which listeners and commands refer to the VIP
@@ -48,6 +56,9 @@ type VIP struct {
 	ASPathPrepend *int `json:"as_path_prepend" range:"0..16"`
 	// LocalPreference is the BGP LOCAL_PREF, for iBGP neighbors. Default: the neighbor's value.
 	LocalPreference *uint32 `json:"local_preference" range:"0..4294967295"`
+	// Site says that clusters at other sites announce the VIP too. Routers prefer an active site to a standby, and a site
+	// that can serve all its pools to one that cannot.
+	Site Site `json:"site" words:"active standby"`
 	// ARP has the settings for ARP mode, such as the interface, priorities and preemption. Default: the defaults of its
 	// keys.
 	ARP *ARP `json:"arp" null:"write {} for the defaults, or remove it, which means the same"`
@@ -154,7 +165,7 @@ func (c relations) announcers() {
 		}
 		sessions, within, between := 0, false, false
 		for _, b := range c.cfg.Neighbors {
-			if !v.SelectsNeighbor(b.Name) || !slices.ContainsFunc(b.Nodes, v.SelectsNode) {
+			if !v.SelectsNeighbor(b.Name) || len(b.Nodes) > 0 && !slices.ContainsFunc(b.Nodes, v.SelectsNode) {
 				continue
 			}
 			sessions++

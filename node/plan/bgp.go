@@ -34,10 +34,7 @@ func BGPState(c config.Config, self nodefile.Config, open func(vip string) bool)
 	state := bgp.State{RouterID: routerID(self), Addresses: self.Addresses}
 	var routes []bgp.Route     // This collects the routes of the current neighbor.
 	var distinct [][]bgp.Route // This has the distinct route lists of earlier neighbors, so that equal lists are shared.
-	for _, n := range c.Neighbors {
-		if !slices.Contains(n.Nodes, self.Name) {
-			continue
-		}
+	for n := range c.NeighborsOf(self.Name) {
 		role, err := relay.ParseRole(string(n.LocalRole))
 		if err != nil {
 			return bgp.State{}, fmt.Errorf("neighbor %s: %w", n.Name, err)
@@ -120,10 +117,7 @@ func RouteTo(n config.Neighbor, v config.VIP, self nodefile.Config, a netip.Addr
 // were open.
 func nextHops(c config.Config, self nodefile.Config, v config.VIP) int {
 	count := 0
-	for _, n := range c.Neighbors {
-		if !slices.Contains(n.Nodes, self.Name) {
-			continue
-		}
+	for n := range c.NeighborsOf(self.Name) {
 		for _, a := range v.Addresses {
 			if _, refused, err := RouteTo(n, v, self, a); refused == nil && err == nil {
 				count++

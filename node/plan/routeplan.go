@@ -40,9 +40,9 @@ func (p *RoutePlan) Holds(of *fsm.Desired) bool {
 	return p.of == of || sameNetwork(p.of.Snapshot.Config, of.Snapshot.Config)
 }
 
-// sameNetwork reports whether two configurations share their VIPs and neighbors in memory.
+// sameNetwork reports whether two configurations share their VIPs, neighbors and nodes in memory.
 func sameNetwork(a, b config.Config) bool {
-	return config.Config{VIPs: a.VIPs, Neighbors: a.Neighbors}.Is(config.Config{VIPs: b.VIPs, Neighbors: b.Neighbors})
+	return config.Config{VIPs: a.VIPs, Neighbors: a.Neighbors, Nodes: a.Nodes}.Is(config.Config{VIPs: b.VIPs, Neighbors: b.Neighbors, Nodes: b.Nodes})
 }
 
 // SameRoutes reports whether two states for the speaker are the same one in memory. To compare

@@ -44,7 +44,7 @@ func peerings(c config.Config, self nodefile.Config, handed *bgp.State, sessions
 	var all []*peering
 	named := make(map[string]*peering, len(c.Neighbors))
 	for _, n := range c.Neighbors {
-		if slices.Contains(n.Nodes, self.Name) {
+		if n.SelectsNode(self.Name) {
 			named[n.Name] = &peering{Neighbor: n, down: []announce.Reason{{Code: announce.ReasonSessionDown, Message: "there is no BGP session with this neighbor yet"}}}
 			all = append(all, named[n.Name])
 		}

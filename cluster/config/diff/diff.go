@@ -18,6 +18,7 @@ import (
 const (
 	KindVIP         = "vip"
 	KindNeighbor    = "neighbor"
+	KindNode        = "node"
 	KindCertificate = "certificate"
 	KindListener    = "listener"
 	KindRoute       = "route"
@@ -64,7 +65,7 @@ func changes(from, to config.Config, servers map[string]string) []Change {
 	from, to = withoutEqualChildren(from, to)
 	before, after := objectsOf(withMaskedCredentials(from)), objectsOf(withMaskedCredentials(to))
 	var all [][]Change
-	for _, kind := range []string{KindVIP, KindNeighbor, KindCertificate, KindListener, KindRoute, KindPool, KindServer, KindOwner, KindKubernetes, KindSteering, KindHistory, KindRegistry, KindAccessLog, KindTracing} {
+	for _, kind := range []string{KindVIP, KindNeighbor, KindNode, KindCertificate, KindListener, KindRoute, KindPool, KindServer, KindOwner, KindKubernetes, KindSteering, KindHistory, KindRegistry, KindAccessLog, KindTracing} {
 		changes := diffKind(kind, before[kind], after[kind])
 		switch kind {
 		case KindListener:
@@ -160,6 +161,9 @@ func objectsOf(c config.Config) map[string][]object {
 	}
 	for _, o := range c.Owners {
 		add(KindOwner, o.Name, o)
+	}
+	for _, n := range c.Nodes {
+		add(KindNode, n.Name, n)
 	}
 	for _, k := range c.Kubernetes {
 		add(KindKubernetes, k.Name, k)

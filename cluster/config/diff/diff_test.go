@@ -187,7 +187,7 @@ func TestDiffIsEmptyOfEqualConfigsAlone(t *testing.T) {
 		if len(forth) != len(back) {
 			rt.Fatalf("%d changes there, %d back:\n%v\n%v", len(forth), len(back), forth, back)
 		}
-		order := []string{KindVIP, KindNeighbor, KindCertificate, KindListener, KindRoute, KindPool, KindServer, KindOwner, KindKubernetes, KindSteering, KindHistory, KindRegistry, KindAccessLog, KindTracing}
+		order := []string{KindVIP, KindNeighbor, KindNode, KindCertificate, KindListener, KindRoute, KindPool, KindServer, KindOwner, KindKubernetes, KindSteering, KindHistory, KindRegistry, KindAccessLog, KindTracing}
 		if !slices.IsSortedFunc(forth, func(a, b Change) int { return slices.Index(order, a.Kind) - slices.Index(order, b.Kind) }) {
 			rt.Fatalf("the kinds are out of order: %v", forth)
 		}

@@ -19,6 +19,7 @@ type Patch struct {
 	// These runs build the lists of the new configuration. A list without runs has not changed.
 	VIPs         []Run `json:"vips,omitempty"`
 	Neighbors    []Run `json:"neighbors,omitempty"`
+	Nodes        []Run `json:"nodes,omitempty"`
 	Certificates []Run `json:"certificates,omitempty"`
 	Listeners    []Run `json:"listeners,omitempty"`
 	Pools        []Run `json:"pools,omitempty"`
@@ -42,6 +43,7 @@ func NewPatch(c config.Config, to config.Config) Patch {
 	p := Patch{Objects: config.Subset{Steering: to.Steering, History: to.History, Registry: to.Registry, AccessLog: to.AccessLog, Tracing: to.Tracing}}
 	p.VIPs, p.Objects.VIPs = runsOf(c.VIPs, to.VIPs)
 	p.Neighbors, p.Objects.Neighbors = runsOf(c.Neighbors, to.Neighbors)
+	p.Nodes, p.Objects.Nodes = runsOf(c.Nodes, to.Nodes)
 	p.Certificates, p.Objects.Certificates = runsOf(c.Certificates, to.Certificates)
 	p.Listeners, p.Objects.Listeners = runsOf(c.Listeners, to.Listeners)
 	p.Pools, p.Objects.Pools = runsOf(c.Pools, to.Pools)
@@ -62,7 +64,7 @@ func (p Patch) Apply(c config.Config) (config.Config, error) {
 		patch(&c.VIPs, p.VIPs, p.Objects.VIPs), patch(&c.Neighbors, p.Neighbors, p.Objects.Neighbors),
 		patch(&c.Certificates, p.Certificates, p.Objects.Certificates), patch(&c.Listeners, p.Listeners, p.Objects.Listeners),
 		patch(&c.Pools, p.Pools, p.Objects.Pools), patch(&c.Owners, p.Owners, p.Objects.Owners),
-		patch(&c.Kubernetes, p.Kubernetes, p.Objects.Kubernetes),
+		patch(&c.Kubernetes, p.Kubernetes, p.Objects.Kubernetes), patch(&c.Nodes, p.Nodes, p.Objects.Nodes),
 	)
 }
 

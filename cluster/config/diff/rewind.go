@@ -54,6 +54,7 @@ func (r *Rewind) Back(p Patch) (before, after config.Config, err error) {
 		back(r.copies, "listeners", &r.now.Listeners, p.Listeners, p.Objects.Listeners, &before.Listeners, &after.Listeners),
 		back(r.copies, "pools", &r.now.Pools, p.Pools, p.Objects.Pools, &before.Pools, &after.Pools),
 		back(r.copies, "owners", &r.now.Owners, p.Owners, p.Objects.Owners, &before.Owners, &after.Owners),
+		back(r.copies, "nodes", &r.now.Nodes, p.Nodes, p.Objects.Nodes, &before.Nodes, &after.Nodes),
 		back(r.copies, "kubernetes", &r.now.Kubernetes, p.Kubernetes, p.Objects.Kubernetes, &before.Kubernetes, &after.Kubernetes),
 	)
 	if err != nil {

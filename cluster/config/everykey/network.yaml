@@ -9,6 +9,7 @@ vips:
     med: 5
     as_path_prepend: 1
     local_preference: 50
+    site: standby
     min_healthy: 1
     fail_open: false
     probe: {interval: 200ms, timeout: 150ms, fall: 4}
@@ -71,6 +72,10 @@ neighbors:
     local_asn: 65010
     nodes: [n1, n2, n3]
     source: {n1: "2001:db8:3::11", n2: "2001:db8:3::12"}
+    slow_start: 1m
+    announce_node: true
+nodes:
+  - {name: n1, zone: east, weight: 4, asn: 65011}
 certificates:
   - name: api
     chain: |

@@ -46,7 +46,7 @@ pools:
     http2: true
     timeouts: {connect: 1s, response: 30s, idle: 2s}
     servers:
-      - {name: node_01, address: 10.0.1.10:8080, weight: 3, max_requests: 20}
+      - {name: node_01, address: 10.0.1.10:8080, weight: 3, zone: east, max_requests: 20}
       - {name: node_02, address: "unix:/run/app.sock", weight: 0, backup: true, unchecked: true}
       - {name: node_03, address: "app.internal:8080", check_port: 8009}
       - {name: node_04, address: 10.0.1.11:8080, connection: {send_proxy: v1}}

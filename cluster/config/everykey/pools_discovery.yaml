@@ -1,7 +1,7 @@
   - name: found
     servers_from: {dns: _http._tcp.app.internal, max: 20}
     servers_by_dns:
-      - {name: east, dns: _http._tcp.east.internal, max: 10, weight: 2, max_requests: 50}
+      - {name: east, dns: _http._tcp.east.internal, max: 10, weight: 2, zone: east, max_requests: 50}
       - {name: sorry, dns: "sorry.internal:8080", backup: true, unchecked: true, connection: {send_proxy: v2}}
     health_check: {}
     resolvers:

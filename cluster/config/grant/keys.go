@@ -108,10 +108,10 @@ var open = map[string]string{
 	"Persistence":   "cookie format preserve max_idle max_life secure http_only same_site domain path",
 	"PoolTLS":       "server_name ca insecure_skip_verify certificate send_host alpn",
 	"PoolTimeouts":  "connect response idle",
-	"Server":        "name weight backup unchecked max_requests check_port agent_port connection",
+	"Server":        "name weight backup zone unchecked max_requests check_port agent_port connection",
 	"Connection":    "tls http2 send_proxy",
 	"ServersFrom":   "max",
-	"DNSServers":    "name max weight backup unchecked max_requests connection",
+	"DNSServers":    "name max weight backup zone unchecked max_requests connection",
 	"Resolvers":     "family timeout min_ttl max_ttl hold_missing hold_failed",
 }
 
