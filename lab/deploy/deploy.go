@@ -29,7 +29,9 @@ const (
 type Lab interface {
 	Name() string
 	VIPs() []netip.Addr
-	ClusterConfig() ([]byte, error)
+	Sites() []string
+	VIPsAt(site string) []topo.VIP
+	ClusterConfig(site string) ([]byte, error)
 	Formation() topo.Formation
 	NodesOf(role topo.Role) []netns.Node
 	Cable(node string) (own, other topo.Endpoint, err error)
@@ -50,14 +52,27 @@ type Lab interface {
 	LogFile(node, process string) string
 }
 
-// Cluster creates the cluster of a running lab, as far as the nodes do not form it themselves:
+// Cluster creates each cluster of a running lab, as far as the nodes do not form it themselves:
 // the first node by init, the others by join, and the configuration by apply. It returns when
 // the router has every node as a next hop of every VIP. It calls progress after each step. progress may be nil.
 func Cluster(ctx context.Context, lab Lab, progress func(step string)) error {
 	if progress == nil {
 		progress = func(string) {}
 	}
-	d := &deployment{lab: lab, nodes: lab.NodesOf(topo.RoleNode), progress: progress}
+	sites := lab.Sites()
+	if sites[0] == "" {
+		return clusterAt(ctx, lab, "", progress)
+	}
+	for _, site := range sites {
+		if err := clusterAt(ctx, lab, site, func(step string) { progress(site + ": " + step) }); err != nil {
+			return fmt.Errorf("site %s: %w", site, err)
+		}
+	}
+	return convergeCore(ctx, lab, progress)
+}
+
+func clusterAt(ctx context.Context, lab Lab, site string, progress func(string)) error {
+	d := &deployment{lab: lab, site: site, nodes: At(site, lab.NodesOf(topo.RoleNode)), progress: progress}
 	if len(d.nodes) == 0 {
 		return fmt.Errorf("deploy a cluster in lab %s: its topology has no nodes", lab.Name())
 	}
@@ -79,6 +94,7 @@ func Cluster(ctx context.Context, lab Lab, progress func(step string)) error {
 
 type deployment struct {
 	lab      Lab
+	site     string
 	nodes    []netns.Node // the commands run on the first one
 	progress func(string)
 	join1    JoinCommand // join command from the output of init, for the second node
@@ -208,7 +224,7 @@ func (d *deployment) joinWith(ctx context.Context, n netns.Node, command JoinCom
 
 func (d *deployment) apply(ctx context.Context) error {
 	first := d.nodes[0]
-	document, err := d.lab.ClusterConfig()
+	document, err := d.lab.ClusterConfig(d.site)
 	if err != nil {
 		return err
 	}
@@ -222,13 +238,14 @@ func (d *deployment) apply(ctx context.Context) error {
 // converge waits until each router uses all nodes for every VIP. In a lab without a router,
 // it waits until some node answers for each VIP.
 func (d *deployment) converge(ctx context.Context) error {
-	routers := d.lab.NodesOf(topo.RoleRouter)
+	routers := At(d.site, d.lab.NodesOf(topo.RoleRouter))
 	if len(routers) == 0 {
 		return d.held(ctx)
 	}
 	want := len(d.nodes)
 	for _, router := range routers {
-		for _, vip := range d.lab.VIPs() {
+		for _, v := range d.lab.VIPsAt(d.site) {
+			vip := v.Address
 			err := d.await(ctx, func(ctx context.Context) error {
 				hops, err := RouterNextHops(ctx, d.lab, router.Name, vip)
 				if err != nil {
@@ -243,7 +260,7 @@ func (d *deployment) converge(ctx context.Context) error {
 				return fmt.Errorf("wait for router %s to send VIP %s to all %d nodes: %w (`pharos explain vip` on a node says why it does not announce)", router.Name, vip, want, err)
 			}
 		}
-		d.progress(fmt.Sprintf("%s spreads %d VIP addresses over %d nodes", router.Name, len(d.lab.VIPs()), want))
+		d.progress(fmt.Sprintf("%s spreads %d VIP addresses over %d nodes", router.Name, len(d.lab.VIPsAt(d.site)), want))
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func Join(ctx context.Context, lab Lab, node string) error {
 // nodeFile is the last file that a join creates.
 const nodeFile = "pharos.yaml"
 
-// besides returns a node, and a deployment that runs its commands on another node.
+// besides returns a node, and a deployment that runs its commands on another node of its cluster.
 func besides(lab Lab, node string) (*deployment, netns.Node, error) {
 	nodes := lab.NodesOf(topo.RoleNode)
 	at := slices.IndexFunc(nodes, func(n netns.Node) bool { return n.Name == node })
@@ -64,7 +64,7 @@ func besides(lab Lab, node string) (*deployment, netns.Node, error) {
 		return nil, netns.Node{}, err
 	}
 	for i, other := range nodes {
-		if i != at && slices.ContainsFunc(processes, func(p netns.Process) bool { return p.Node == other.Name && p.Alive }) {
+		if i != at && other.Site == nodes[at].Site && slices.ContainsFunc(processes, func(p netns.Process) bool { return p.Node == other.Name && p.Alive }) {
 			return &deployment{lab: lab, nodes: []netns.Node{other}}, nodes[at], nil
 		}
 	}

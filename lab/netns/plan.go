@@ -14,13 +14,14 @@ type Plan struct {
 	name     string
 	topology *topo.Topology
 	bundle   *topo.Bundle
-	vips     []netip.Addr
+	vips     map[string][]topo.VIP // by site
 }
 
 // Node is one machine of a lab.
 type Node struct {
 	Name      string
 	Role      topo.Role
+	Site      string       // empty: it belongs to none
 	Addresses []netip.Addr // addresses from the topology
 }
 
@@ -29,9 +30,12 @@ func NewPlan(name string, bundle *topo.Bundle) (Plan, error) {
 	if err := checkName(name); err != nil {
 		return Plan{}, err
 	}
-	vips, err := bundle.VIPs()
-	if err != nil {
-		return Plan{}, fmt.Errorf("lab %s: %w", name, err)
+	vips := map[string][]topo.VIP{}
+	for _, site := range bundle.Topology.Sites() {
+		var err error
+		if vips[site], err = bundle.VIPs(site); err != nil {
+			return Plan{}, fmt.Errorf("lab %s: %w", name, err)
+		}
 	}
 	return Plan{name: name, topology: bundle.Topology, bundle: bundle, vips: vips}, nil
 }
@@ -39,10 +43,13 @@ func NewPlan(name string, bundle *topo.Bundle) (Plan, error) {
 // Name returns the lab's name.
 func (p *Plan) Name() string { return p.name }
 
-// ClusterConfig returns the cluster configuration that belongs to the topology, with the
-// values of the topology's variables.
-func (p *Plan) ClusterConfig() ([]byte, error) {
-	data, err := p.bundle.ClusterConfig()
+// Sites returns the site of each cluster. A lab without sites has one, whose name is empty.
+func (p *Plan) Sites() []string { return p.topology.Sites() }
+
+// ClusterConfig returns the configuration of a site's cluster, with the values of the
+// topology's variables.
+func (p *Plan) ClusterConfig(site string) ([]byte, error) {
+	data, err := p.bundle.ClusterConfig(site)
 	if err != nil {
 		return nil, fmt.Errorf("lab %s: %w", p.name, err)
 	}
@@ -52,14 +59,26 @@ func (p *Plan) ClusterConfig() ([]byte, error) {
 // Formation returns what the nodes do without help when they start.
 func (p *Plan) Formation() topo.Formation { return p.topology.Formation() }
 
-// VIPs returns the addresses of the VIPs in that configuration.
-func (p *Plan) VIPs() []netip.Addr { return slices.Clone(p.vips) }
+// VIPsAt returns the VIPs in the configuration of a site's cluster.
+func (p *Plan) VIPsAt(site string) []topo.VIP { return slices.Clone(p.vips[site]) }
+
+// VIPs returns the addresses of the VIPs of all clusters, each once.
+func (p *Plan) VIPs() (addresses []netip.Addr) {
+	for _, site := range p.Sites() {
+		for _, vip := range p.vips[site] {
+			if !slices.Contains(addresses, vip.Address) {
+				addresses = append(addresses, vip.Address)
+			}
+		}
+	}
+	return addresses
+}
 
 // Nodes returns the lab's machines, in the topology's order.
 func (p *Plan) Nodes() []Node {
 	nodes := make([]Node, 0, len(p.topology.Nodes))
 	for _, n := range p.topology.Nodes {
-		nodes = append(nodes, Node{Name: n.Name, Role: n.Role, Addresses: n.Addresses()})
+		nodes = append(nodes, Node{Name: n.Name, Role: n.Role, Site: n.Site(), Addresses: n.Addresses()})
 	}
 	return nodes
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/textfile"
 )
 
-//go:embed anycast.clab.yml anycast dual-router.clab.yml dual-router l2.clab.yml l2
+//go:embed anycast.clab.yml anycast dual-router.clab.yml dual-router l2.clab.yml l2 two-sites.clab.yml two-sites
 var embedded embed.FS
 
 // suffix is the end of a topology file's name.
@@ -53,7 +53,7 @@ type Bundle struct {
 	text  string // text of the topology file, with its variables not replaced
 	label string // name of the file in errors
 
-	clusterFile string
+	clusterFiles map[string]string // by site
 }
 
 // Open reads the topology at a path, or one of Names. An empty path means DefaultName. To
@@ -96,28 +96,39 @@ func read(files fs.FS, name, label, text string, variables Variables, value look
 	if err != nil {
 		return nil, err
 	}
-	return &Bundle{Topology: t, File: name, Variables: variables, files: files, text: text, label: label, clusterFile: t.clusterFile()}, nil
+	b := &Bundle{Topology: t, File: name, Variables: variables, files: files, text: text, label: label, clusterFiles: map[string]string{}}
+	for _, site := range t.Sites() {
+		b.clusterFiles[site] = t.clusterFile(site)
+	}
+	return b, nil
 }
 
-// ClusterFile returns the path of the topology's cluster configuration, relative to the
+// ClusterFile returns the path of the first cluster's configuration, relative to the
 // topology file. That is the file that the nodes bind to /lab/cluster.yaml, or else
-// NAME/cluster.yaml.
-func (b *Bundle) ClusterFile() string { return b.clusterFile }
+// NAME/cluster.yaml, or with sites NAME/SITE/cluster.yaml.
+func (b *Bundle) ClusterFile() string { return b.clusterFiles[b.Topology.Sites()[0]] }
 
-// ClusterConfig returns the cluster configuration, with the values of the topology's
-// variables.
-func (b *Bundle) ClusterConfig() ([]byte, error) {
-	data, err := fs.ReadFile(b.files, b.ClusterFile())
+// ClusterConfig returns the configuration of a site's cluster, with the values of the
+// topology's variables. site is one of Topology.Sites.
+func (b *Bundle) ClusterConfig(site string) ([]byte, error) {
+	data, err := fs.ReadFile(b.files, b.clusterFiles[site])
 	if err != nil {
 		return nil, fmt.Errorf("topology %s has no cluster configuration: %w", b.label, err)
 	}
 	return []byte(b.Variables.Expand(string(data))), nil
 }
 
-// VIPs returns the addresses of the VIPs in the cluster configuration. It returns none if the
+// VIP is an address of a VIP in a cluster's configuration.
+type VIP struct {
+	Address netip.Addr
+	Standby bool // the cluster is a standby site for it
+}
+
+// VIPs returns the VIPs in the configuration of a site's cluster. It returns none if the
 // topology has no such configuration.
-func (b *Bundle) VIPs() ([]netip.Addr, error) {
-	data, err := fs.ReadFile(b.files, b.ClusterFile())
+func (b *Bundle) VIPs(site string) ([]VIP, error) {
+	file := b.clusterFiles[site]
+	data, err := fs.ReadFile(b.files, file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -128,30 +139,33 @@ func (b *Bundle) VIPs() ([]netip.Addr, error) {
 	var doc struct {
 		VIPs []struct {
 			Addresses []string `yaml:"addresses"`
+			Site      string   `yaml:"site"`
 		} `yaml:"vips"`
 	}
 	if err := yaml.Unmarshal(data, &doc); err != nil {
-		return nil, yamlError(b.ClusterFile(), err)
+		return nil, yamlError(file, err)
 	}
-	var addresses []netip.Addr
+	var vips []VIP
 	for _, vip := range doc.VIPs {
 		for _, text := range vip.Addresses {
 			addr, err := netip.ParseAddr(text)
 			if err != nil {
-				return nil, &Error{File: b.ClusterFile(), Path: "vips", Message: err.Error()}
+				return nil, &Error{File: file, Path: "vips", Message: err.Error()}
 			}
-			addresses = append(addresses, addr)
+			vips = append(vips, VIP{Address: addr, Standby: vip.Site == "standby"})
 		}
 	}
-	return addresses, nil
+	return vips, nil
 }
 
 // CopyTo writes the topology file, the files that its nodes bind by relative paths, and the
-// cluster configuration into dir. So a running lab does not need the original files.
+// cluster configurations into dir. So a running lab does not need the original files.
 func (b *Bundle) CopyTo(dir string) error {
 	names := map[string]bool{}
-	if _, err := fs.Stat(b.files, b.ClusterFile()); err == nil {
-		names[b.ClusterFile()] = true
+	for _, file := range b.clusterFiles {
+		if _, err := fs.Stat(b.files, file); err == nil {
+			names[file] = true
+		}
 	}
 	for _, node := range b.Topology.Nodes {
 		for _, bind := range node.Binds {

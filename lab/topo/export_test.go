@@ -21,7 +21,7 @@ func TestAnExportNeedsNoImageOfOurs(t *testing.T) {
 			}
 			got := mustOpen(t, file)
 			checkFile(t, got.text)
-			if vips, err := got.VIPs(); got.Topology.Name != "123" || len(vips) == 0 {
+			if vips, err := got.VIPs(got.Topology.Sites()[0]); got.Topology.Name != "123" || len(vips) == 0 {
 				t.Errorf("lab %s has the VIPs %v (%v)", got.Topology.Name, vips, err)
 			}
 			if err := got.CopyTo(t.TempDir()); err != nil {

@@ -48,15 +48,15 @@ func (t *Topology) Formation() Formation {
 	return Formation{Cluster: has(peersVariable), Config: has(peersVariable) && has(configVariable)}
 }
 
-func (t *Topology) clusterFile() string {
+func (t *Topology) clusterFile(site string) string {
 	for _, n := range t.Nodes {
 		for _, b := range n.Binds {
-			if b.Target == containerDir+"cluster.yaml" && fs.ValidPath(b.Source) {
+			if n.Site() == site && b.Target == containerDir+"cluster.yaml" && fs.ValidPath(b.Source) {
 				return b.Source
 			}
 		}
 	}
-	return path.Join(t.Name, "cluster.yaml")
+	return path.Join(t.Name, site, "cluster.yaml")
 }
 
 // WithoutFormation returns the bundle with nodes that wait for "pharos init" or "pharos join".

@@ -15,15 +15,18 @@ func TestTheNodesOfEveryTopologyFormTheirCluster(t *testing.T) {
 			t.Errorf("%s: %+v", name, got)
 		}
 		nodes := slices.DeleteFunc(slices.Clone(top.Nodes), func(n Node) bool { return n.Role != RoleNode })
-		var peers []string
+		peers := map[string][]string{}
 		for _, n := range nodes {
-			peers = append(peers, n.Addresses()[0].String())
+			peers[n.Site()] = append(peers[n.Site()], n.Addresses()[0].String())
 		}
 		for _, n := range nodes {
-			if got, want := n.Env[peersVariable], strings.Join(peers, ","); got != want {
+			if got, want := n.Env[peersVariable], strings.Join(peers[n.Site()], ","); got != want {
 				t.Errorf("%s: %s has the peers %s, want %s", name, n.Name, got, want)
 			}
 			secret := n.Env["PHAROS_SECRET_FILE"]
+			if n.Site() != "" { // its entrypoint derives the secret from this file
+				secret = "/lab/ca/ca.key"
+			}
 			if !slices.Contains(n.Binds, Bind{filepath.Dir(SecretFile), filepath.Dir(secret), true}) || filepath.Base(secret) != filepath.Base(SecretFile) {
 				t.Errorf("%s: %s reads its secret from %s, and binds %v", name, n.Name, secret, n.Binds)
 			}

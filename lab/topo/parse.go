@@ -169,6 +169,7 @@ func (p *parsing) topology(doc *document) *Topology {
 			p.errorf(at, "%q is not a valid node name: use at most 32 characters from a-z, 0-9 and -", name)
 		}
 	}
+	p.sites(t, nodes)
 	used := map[Endpoint]bool{}
 	for i, def := range doc.Topology.Links {
 		at := topology.key("links").item(i)

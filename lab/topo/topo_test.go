@@ -62,11 +62,11 @@ func TestDefaultTopologyIsTheDocumentedOne(t *testing.T) {
 	if n1, _ := top.Node("n1"); n1.Image != "pharos:lab" || !slices.Contains(n1.CapAdd, "NET_ADMIN") {
 		t.Errorf("n1 has image %q and capabilities %v: kinds and defaults are not merged", n1.Image, n1.CapAdd)
 	}
-	vips, err := bundle.VIPs()
+	vips, err := bundle.VIPs("")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := []netip.Addr{netip.MustParseAddr("198.51.100.1"), netip.MustParseAddr("2001:db8:100::1")}; !slices.Equal(vips, want) {
+	if want := []VIP{{Address: netip.MustParseAddr("198.51.100.1")}, {Address: netip.MustParseAddr("2001:db8:100::1")}}; !slices.Equal(vips, want) {
 		t.Errorf("VIPs %v, want %v", vips, want)
 	}
 }
@@ -106,17 +106,17 @@ func TestTheL2TopologyIsOneSegment(t *testing.T) {
 	if len(plugged) != 7 {
 		t.Errorf("%d machines on the switch, want 7", len(plugged))
 	}
-	vips, err := bundle.VIPs()
+	vips, err := bundle.VIPs("")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(vips) != 6 || vips[0] != netip.MustParseAddr("10.0.50.100") || vips[1] != netip.MustParseAddr("2001:db8:50::100") {
+	if len(vips) != 6 || vips[0].Address != netip.MustParseAddr("10.0.50.100") || vips[1].Address != netip.MustParseAddr("2001:db8:50::100") {
 		t.Errorf("VIPs %v, want three pairs, 10.0.50.100 and 2001:db8:50::100 first", vips)
 	}
 }
 
 func TestOpenByName(t *testing.T) {
-	if names := Names(); !slices.Equal(names, []string{"anycast", "dual-router", "l2"}) {
+	if names := Names(); !slices.Equal(names, []string{"anycast", "dual-router", "l2", "two-sites"}) {
 		t.Errorf("names %v", names)
 	}
 	for _, name := range Names() {
@@ -252,7 +252,7 @@ func TestCopyToMakesABundleThatStandsAlone(t *testing.T) {
 	if binds == 0 {
 		t.Error("no bind was checked")
 	}
-	if vips, err := again.VIPs(); err != nil || len(vips) != 2 {
+	if vips, err := again.VIPs(""); err != nil || len(vips) != 2 {
 		t.Errorf("VIPs of the copy: %v, %v", vips, err)
 	}
 }

@@ -121,7 +121,11 @@ func newUpCommand(name *string) *cobra.Command {
 			}
 			return fmt.Errorf("%w\nthe lab stays up for debugging (%s): `pharos lab down%s` removes it", err, l.LogFile(l.NodesOf(topo.RoleNode)[0].Name, "main"), nameFlag(*name))
 		}
-		progress(fmt.Sprintf("lab %s is up: cluster of %d nodes deployed", *name, len(l.NodesOf(topo.RoleNode))))
+		clusters := "cluster of"
+		if sites := l.Sites(); len(sites) > 1 {
+			clusters = fmt.Sprintf("%d clusters with", len(sites))
+		}
+		progress(fmt.Sprintf("lab %s is up: %s %d nodes deployed", *name, clusters, len(l.NodesOf(topo.RoleNode))))
 		return nil
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -30,6 +30,7 @@ type labStatus struct {
 type labNodeStatus struct {
 	Name      string          `json:"name"`
 	Role      topo.Role       `json:"role"`
+	Site      string          `json:"site,omitempty"`
 	Addresses []netip.Addr    `json:"addresses"`
 	Netns     string          `json:"netns"`
 	Processes []netns.Process `json:"processes"`
@@ -80,7 +81,7 @@ func readLabStatus(ctx context.Context, l anyLab) (*labStatus, error) {
 	status := &labStatus{Name: l.Name(), Dir: l.Dir(), VIPs: []labVIPStatus{}}
 	routers := l.NodesOf(topo.RoleRouter)
 	for _, n := range l.Nodes() {
-		node := labNodeStatus{Name: n.Name, Role: n.Role, Addresses: n.Addresses, Netns: l.NetnsPath(n.Name), Processes: []netns.Process{}}
+		node := labNodeStatus{Name: n.Name, Role: n.Role, Site: n.Site, Addresses: n.Addresses, Netns: l.NetnsPath(n.Name), Processes: []netns.Process{}}
 		for _, p := range processes {
 			if p.Node == n.Name {
 				node.Processes = append(node.Processes, p)
@@ -123,7 +124,11 @@ func (s *labStatus) print(w io.Writer) error {
 		if len(n.Addresses) > 0 {
 			address = n.Addresses[0].String()
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", n.Name, n.Role, address, cmp.Or(strings.Join(processes, ", "), "-"))
+		role := string(n.Role)
+		if n.Site != "" {
+			role += " (" + n.Site + ")"
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", n.Name, role, address, cmp.Or(strings.Join(processes, ", "), "-"))
 	}
 	routed := slices.ContainsFunc(s.Nodes, func(n labNodeStatus) bool { return n.Role == topo.RoleRouter })
 	if !routed {

@@ -124,7 +124,7 @@ type configured struct {
 	document []byte
 }
 
-func (c configured) ClusterConfig() ([]byte, error) { return c.document, nil }
+func (c configured) ClusterConfig(string) ([]byte, error) { return c.document, nil }
 
 // start deploys the cluster, and opens the first connections.
 func (s *environment) start(ctx context.Context) error {
