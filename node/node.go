@@ -14,6 +14,7 @@ import (
 
 	"github.com/pharos-lb/pharos/bgp"
 	"github.com/pharos-lb/pharos/cluster/api"
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/lease/agent"
 	"github.com/pharos-lb/pharos/cluster/member"
@@ -37,6 +38,7 @@ import (
 	"github.com/pharos-lb/pharos/node/reconcile"
 	"github.com/pharos-lb/pharos/node/status"
 	"github.com/pharos-lb/pharos/node/status/otlp"
+	"github.com/pharos-lb/pharos/node/uplink"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/localfile"
 	"github.com/pharos-lb/pharos/proxy/loop/choice"
@@ -212,6 +214,10 @@ func (n *Node) newDataPlane() (err error) {
 	n.holder = n.newHolder()
 	n.steering = steer.New(steer.Config{Logger: n.logger})
 	n.denylist = denylist.New(n.proxy, n.logger)
+	uplinks, err := uplink.Load(n.opts.Dir)
+	if err != nil {
+		n.logger.Warn("the neighbors through which this node was last reachable are unknown", "error", err)
+	}
 	applied := store.NewApplied(n.opts.Dir)
 	n.reconciler = reconcile.New(n.config, n.speaker, n.addrs, n.proxy, reconcile.Options{
 		Secrets:      n.identity,
@@ -229,6 +235,13 @@ func (n *Node) newDataPlane() (err error) {
 
 		Substitutes:     reconcile.LoadSubstitutes(n.opts.Dir, n.logger),
 		SaveSubstitutes: func(s reconcile.Substitutes) { reconcile.SaveSubstitutes(n.opts.Dir, s, n.logger) },
+
+		Uplinks: uplinks,
+		SaveUplinks: func(proven []config.Neighbor) {
+			if err := uplink.Save(n.opts.Dir, proven); err != nil {
+				n.logger.Warn("could not save the neighbors through which this node is reachable", "error", err)
+			}
+		},
 	}, n.logger)
 	n.history = &status.History{Dir: n.opts.Dir, Self: n.config, Started: n.started, Reconciler: n.reconciler, Proxy: n.proxy, Forwarding: n.forwarding}
 	return nil

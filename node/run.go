@@ -247,7 +247,10 @@ func (r *run) stop() error {
 		drained = now
 	}
 	r.over = drained.Add(stopLimit)
-	r.end(r.bgpGroup)
+	// A node that announces its own address needs its sessions to say goodbye, so endAll closes them.
+	if v := r.reconciler.View(); v.Peering == nil || !v.Drained {
+		r.end(r.bgpGroup)
+	}
 	r.end(files)
 	r.end(r.leaseGroup) // this node holds no VIP any more, and tells the others so
 	r.end(r.hookGroup)

@@ -15,7 +15,9 @@ import (
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/security"
 	"github.com/pharos-lb/pharos/node/memory"
+	"github.com/pharos-lb/pharos/node/nodefile"
 	"github.com/pharos-lb/pharos/node/plan"
+	"github.com/pharos-lb/pharos/node/uplink"
 )
 
 // Document is the first configuration of a cluster. The zero value means that there is none.
@@ -41,6 +43,18 @@ func (d Document) Check() (config.Config, error) {
 			d.File, strings.Join(checked.Sealed, ", "))
 	}
 	return checked.Config, nil
+}
+
+// Announce starts to announce the node's own addresses to the document's neighbors. The result is nil if there is no need.
+func (d Document) Announce(self nodefile.Config) (*uplink.Bootstrap, error) {
+	if d.Text == nil {
+		return nil, nil
+	}
+	c, err := d.Check()
+	if err != nil {
+		return nil, err
+	}
+	return uplink.Start(c, self)
 }
 
 // digest identifies the meaning of a valid document, whatever its comments, line endings and encoding are.

@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/security"
+	"github.com/pharos-lb/pharos/node/nodefile"
 	"github.com/pharos-lb/pharos/node/tasks"
+	"github.com/pharos-lb/pharos/node/uplink"
 )
 
 const (
@@ -63,6 +65,7 @@ type peer struct {
 	hello     hello
 	wake      chan struct{}
 	hadPort   bool
+	announced *uplink.Bootstrap // belongs to the process with the control port
 
 	mu      sync.Mutex                // held while the directory changes
 	failure error                     // why this node could not follow the founder's last request
@@ -111,7 +114,13 @@ func (p *peer) run(ctx context.Context, report func(Progress) error) error {
 			var stop func()
 			if stop, listenErr = p.listen(); listenErr == nil {
 				p.hadPort = true
+				var err error
+				p.announced, err = p.Document.Announce(p.ownFile())
+				defer p.announced.Stop() // The last answers need the route.
 				defer stop()
+				if err != nil {
+					return err
+				}
 				continue // the last process with the port may have finished
 			}
 			if errors.Is(listenErr, syscall.EADDRNOTAVAIL) {
@@ -140,6 +149,14 @@ func (p *peer) run(ctx context.Context, report func(Progress) error) error {
 		}
 	}
 	return nil
+}
+
+// ownFile returns the node file that the node will run with.
+func (p *peer) ownFile() nodefile.Config {
+	if file, err := nodefile.Load(p.dir); err == nil {
+		return file
+	}
+	return p.nodeFile()
 }
 
 // round asks the peers, and takes the step that their answers allow.

@@ -67,6 +67,9 @@ func (p *peer) judge(views []view) (progress Progress, committed bool) {
 	if p.failure != nil {
 		progress.Absent = append(progress.Absent, Obstacle{p.Address, fmt.Errorf("(this node) could not store the new cluster: %w", rootCause(p.failure))})
 	}
+	if err := p.announced.Trouble(); err != nil {
+		progress.Absent = append(progress.Absent, Obstacle{p.Address, fmt.Errorf("(this node) cannot be reached: %w", err)})
+	}
 	for i, v := range views {
 		member, isMember := errors.AsType[*memberError](v.err)
 		var conflict error

@@ -160,6 +160,18 @@ func (c Config) derived() Config {
 	return c
 }
 
+// AllAddresses returns each address that the file gives the node, once. That of the control port comes first.
+func (c Config) AllAddresses() (all []netip.Addr) {
+	control, _ := netip.ParseAddrPort(c.Address)
+	gossip, _ := netip.ParseAddrPort(c.Gossip)
+	for _, a := range slices.Concat([]netip.Addr{control.Addr().Unmap(), gossip.Addr().Unmap()}, c.Addresses, c.ExtraSourceAddresses) {
+		if a.IsValid() && !slices.Contains(all, a) {
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
 // WithControlPort adds the default control port to a host that has no port.
 func WithControlPort(address string) string {
 	if _, _, err := net.SplitHostPort(address); err == nil || address == "" {

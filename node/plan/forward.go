@@ -85,6 +85,7 @@ func forwardedListener(index *config.Index, l config.Listener) Forwarded {
 // health of the servers.
 type Environment struct {
 	Interfaces []link.Interface
+	Uplinks    []string // see Uplinks
 	// FirstPort and LastPort are the range of ports for forwarding by NAT. The kernel gives
 	// none of them to a socket automatically. They are 0 if there is no such range, for the
 	// reason in NoPorts.
@@ -121,7 +122,7 @@ func AbsentNodes(self string, voters []store.Voter, live []member.Member) []neti
 // accepts no new flows but keeps forwarding the existing ones.
 func ForwardTable(listeners []Forwarded, pools []backend.PoolStatus, self nodefile.Config, s Environment, ending bool) *forward.Table {
 	t := &forward.Table{
-		MaxFlows: self.MaxFlows(), Native: self.ForwardNative, Interfaces: forwardInterfaces(listeners, pools, self, s.Interfaces), NoPorts: s.NoPorts,
+		MaxFlows: self.MaxFlows(), Native: self.ForwardNative, Interfaces: forwardInterfaces(listeners, pools, self, s.Uplinks, s.Interfaces), NoPorts: s.NoPorts,
 		Members: s.Members, SteeringPort: s.SteeringPort, FlowIdle: s.FlowIdle, Unrest: s.Unrest,
 	}
 	if s.LastPort > 0 {
@@ -262,9 +263,9 @@ func (l Forwarded) entrance(a netip.Addr, self nodefile.Config, all []link.Inter
 
 // forwardInterfaces returns the interfaces on which packets of routers, of other nodes, of the clients of VIPs in
 // ARP mode, or of servers arrive.
-func forwardInterfaces(listeners []Forwarded, pools []backend.PoolStatus, self nodefile.Config, all []link.Interface) []string {
+func forwardInterfaces(listeners []Forwarded, pools []backend.PoolStatus, self nodefile.Config, uplinks []string, all []link.Interface) []string {
 	used := make(map[string]bool, len(listeners))
-	wanted := ownInterfaces(self, all)
+	wanted := ownInterfaces(self, uplinks, all)
 	for i := range listeners {
 		used[listeners[i].Pool] = true
 		for _, a := range listeners[i].addresses {

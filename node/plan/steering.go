@@ -36,7 +36,7 @@ func SteeringTable(c config.Config, self nodefile.Config, voters []store.Voter, 
 		t.Nodes = append(t.Nodes, node)
 		known = known || v.Name == self.Name
 	}
-	t.Interfaces = ownInterfaces(self, interfaces)
+	t.Interfaces = ownInterfaces(self, Uplinks(c, self, interfaces), interfaces)
 	return t, known
 }
 
@@ -55,16 +55,35 @@ func flowIdle(c config.Config) time.Duration {
 	return longest
 }
 
-// ownInterfaces returns the interfaces that have one of the node's addresses or its control address. Routers and
-// other nodes send their packets to these.
-func ownInterfaces(self nodefile.Config, all []link.Interface) []string {
+// Uplinks returns the interfaces to the node's routers that its addresses do not reveal: unnumbered links and, if an
+// address is on lo, the numbered ones too.
+func Uplinks(c config.Config, self nodefile.Config, all []link.Interface) (names []string) {
+	own := slices.DeleteFunc(self.AllAddresses(), netip.Addr.IsLoopback)
+	onLoopback := slices.ContainsFunc(all, func(i link.Interface) bool { return i.Name == "lo" && hasOneOf(i, own) })
+	for n := range c.NeighborsOf(self.Name) {
+		for _, i := range all {
+			// A default gateway may move to any subnet.
+			leadsThere := func(p netip.Prefix) bool {
+				return p.Contains(n.Address) || n.Gateway != "" && p.Addr().IsGlobalUnicast()
+			}
+			if i.Name == n.Interface || onLoopback && n.Interface == "" && i.Name != "lo" && slices.ContainsFunc(i.Addresses, leadsThere) {
+				names = append(names, i.Name)
+			}
+		}
+	}
+	return names
+}
+
+// ownInterfaces returns the uplinks, and the interfaces that have one of the node's addresses or its control address.
+// Routers and other nodes send their packets to these.
+func ownInterfaces(self nodefile.Config, uplinks []string, all []link.Interface) []string {
 	own := slices.Clone(self.Addresses)
 	if control, err := nodefile.ParseHostPort(self.Address); err == nil {
 		own = append(own, control.Addr().Unmap())
 	}
 	var out []string
 	for _, i := range all {
-		if i.Name != "lo" && hasOneOf(i, own) {
+		if i.Name != "lo" && (hasOneOf(i, own) || slices.Contains(uplinks, i.Name)) {
 			out = append(out, i.Name)
 		}
 	}
@@ -72,7 +91,7 @@ func ownInterfaces(self nodefile.Config, all []link.Interface) []string {
 }
 
 func hasOneOf(i link.Interface, addresses []netip.Addr) bool {
-	return slices.ContainsFunc(i.Addresses, func(p netip.Prefix) bool { return slices.Contains(addresses, p.Addr()) })
+	return slices.ContainsFunc(addresses, i.Has)
 }
 
 // WithForwarding adds the interfaces of forwarding to those of steering. Forwarding leaves datagrams of unknown flows

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/member"
 	"github.com/pharos-lb/pharos/node/announce"
@@ -17,7 +18,9 @@ import (
 	"github.com/pharos-lb/pharos/node/plan"
 	"github.com/pharos-lb/pharos/node/retired"
 	"github.com/pharos-lb/pharos/node/tasks"
+	"github.com/pharos-lb/pharos/node/uplink"
 	"github.com/pharos-lb/pharos/node/vipcheck"
+	"github.com/pharos-lb/pharos/vip/link"
 )
 
 // Reconciler applies the latest configuration to the node's subsystems, and announces the VIPs whose gates are open.
@@ -109,11 +112,13 @@ type Options struct {
 	SaveDraining    func(bool) error
 	SaveInterim     func(discovery.Interim) // nil: interim servers are not kept for the next start
 	SaveSubstitutes func(Substitutes)       // nil: likewise
+	SaveUplinks     func([]config.Neighbor) // nil: likewise
 
 	// These were on disk when the node started.
 	Draining    bool
 	Interim     discovery.Interim
 	Substitutes Substitutes
+	Uplinks     []config.Neighbor
 
 	// These subsystems may be nil.
 	SelfCheck  selfCheck
@@ -147,6 +152,14 @@ func New(self nodefile.Config, speaker bgpSpeaker, addrs addresses, dp dataPlane
 		if o.SaveSubstitutes != nil {
 			r.files.put(fileOfSubstitutes, func() { o.SaveSubstitutes(s) })
 		}
+	}
+	r.bgp.uplinks = uplink.NewKeeper(self, o.Secrets, link.List, o.Uplinks, func(proven []config.Neighbor) {
+		if o.SaveUplinks != nil {
+			r.files.put(fileOfUplinks, func() { o.SaveUplinks(proven) })
+		}
+	})
+	if len(o.Uplinks) > 0 {
+		r.Wake()
 	}
 	r.view.Store(&View{replaced: make(chan struct{})})
 	return r

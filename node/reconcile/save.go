@@ -17,6 +17,7 @@ const (
 	fileOfDrain stateFile = iota
 	fileOfInterim
 	fileOfSubstitutes
+	fileOfUplinks
 	fileOfApplied
 	stateFileCount
 )

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/pulse"
 	"github.com/pharos-lb/pharos/node/announce"
 	"github.com/pharos-lb/pharos/node/plan"
@@ -21,6 +22,13 @@ func (r *Reconciler) step(ctx context.Context) {
 	default:
 	}
 	r.followProbes(now)
+	if r.running == nil && r.frozen != silent {
+		// The cluster's configuration may be reachable only once the node's address is announced.
+		none := &fsm.Desired{}
+		if r.bgp.followUplinks(none, none, now); r.bgp.peering != nil {
+			r.bgp.update(ctx, none, r.gates.IsOpen, false)
+		}
+	}
 	if r.running != nil && r.frozen != silent {
 		if !r.drained && !r.stopping && r.frozen == thawed {
 			r.loopback.repair(r.running.Snapshot.Config)
@@ -34,6 +42,7 @@ func (r *Reconciler) step(ctx context.Context) {
 			}
 		}
 		r.updateHolder(r.running.Snapshot.Config, r.gates.IsOpen)
+		r.bgp.followUplinks(r.running, &r.trial.of, now)
 		r.bgp.update(ctx, r.running, r.gates.IsOpen, r.leaving)
 	}
 	r.publish()

@@ -14,6 +14,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/pulse"
 	"github.com/pharos-lb/pharos/node/announce"
 	"github.com/pharos-lb/pharos/node/plan"
+	"github.com/pharos-lb/pharos/node/uplink"
 )
 
 // View is the reconciler's state for other goroutines to read. A View is never changed: a new
@@ -32,7 +33,8 @@ type View struct {
 	Gates          map[string]announce.Gate // by VIP: open if one of its addresses is
 	AddressGates   map[netip.Addr]announce.Gate
 	Shortfalls     member.Shortfalls
-	Handed         *bgp.State // the state that the speaker has; nil: it has none, or refused it
+	Handed         *bgp.State      // the state that the speaker has; nil: it has none, or refused it
+	Peering        *uplink.Peering // The speaker has its routes in addition to Handed. nil: the node announces no address of its own.
 	Draining       bool
 	Drained        bool
 	Warnings       []string
@@ -82,7 +84,7 @@ func (r *Reconciler) WaitRunning(ctx context.Context) error {
 func (r *Reconciler) publish() {
 	v := &View{
 		Draining: r.draining, Drained: r.drained, Failure: r.failure, OwnerFailures: r.parts.failures, Unbound: r.parts.ports.unbound, Warnings: r.parts.warnings(),
-		Gates: r.gates.VIPs(), AddressGates: r.gates.Addresses(), Shortfalls: r.gates.Shortfalls(), Handed: r.bgp.last, replaced: make(chan struct{}),
+		Gates: r.gates.VIPs(), AddressGates: r.gates.Addresses(), Shortfalls: r.gates.Shortfalls(), Handed: r.bgp.last, Peering: r.bgp.peering, replaced: make(chan struct{}),
 	}
 	if r.running != nil {
 		v.Version, v.Revision, v.Applied = r.running.Snapshot.Version, r.running.Revision, true
@@ -90,6 +92,9 @@ func (r *Reconciler) publish() {
 		for _, t := range r.running.Trials() {
 			v.Trials = append(v.Trials, t.ID)
 		}
+	}
+	if warning := r.bgp.uplinks.Warning(time.Now()); warning != "" && v.Applied {
+		v.Warnings = append(v.Warnings, warning)
 	}
 	if r.failed != nil {
 		v.FailedRevision = r.failed.Revision

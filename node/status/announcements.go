@@ -17,6 +17,7 @@ import (
 	"github.com/pharos-lb/pharos/node/nodefile"
 	"github.com/pharos-lb/pharos/node/plan"
 	"github.com/pharos-lb/pharos/node/reconcile"
+	"github.com/pharos-lb/pharos/node/uplink"
 	"github.com/pharos-lb/pharos/vip/owner"
 )
 
@@ -120,6 +121,28 @@ func announcements(c config.Config, self nodefile.Config, gate func(vip string, 
 	}
 }
 
+// withOwn appends the announcements of the node's own addresses, which belong to no VIP.
+func withOwn(vips iter.Seq[announcement], own *uplink.Peering, self nodefile.Config, sessions []bgp.SessionStatus) iter.Seq[announcement] {
+	if own == nil {
+		return vips
+	}
+	return func(yield func(announcement) bool) {
+		for a := range vips {
+			if !yield(a) {
+				return
+			}
+		}
+		for _, p := range peerings(own.In(config.Config{}), self, nil, sessions) {
+			for _, r := range own.Routes[p.Name] {
+				one := announcement{neighbor: p.Name, route: r}
+				if one.see(p); !yield(one) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // withheld returns a route that the speaker was not handed, and the reasons for that.
 func withheld(n config.Neighbor, v config.VIP, self nodefile.Config, a netip.Addr, gate func(vip string, a netip.Addr) announce.Gate) (bgp.Route, []announce.Reason) {
 	route, refused, err := plan.RouteTo(n, v, self, a)
@@ -160,18 +183,19 @@ func (a *announcement) see(p *peering) {
 // describeRouting converts a node's BGP sessions and announcements for the API. If brief is true,
 // the announcements have no attributes, and all use one message: there may be 40,000 of them.
 func describeRouting(v *reconcile.View, self nodefile.Config, sessions []bgp.SessionStatus, brief bool) ([]*pharosv1.SessionStatus, iter.Seq[*pharosv1.Announcement]) {
+	c := v.Peering.In(v.Config)
 	var described []*pharosv1.SessionStatus
 	for _, s := range sessions {
-		described = append(described, describeSession(s, v.Config.Neighbors))
+		described = append(described, describeSession(s, c.Neighbors))
 	}
 	return described, func(yield func(*pharosv1.Announcement) bool) {
-		neighbors := make(map[string]*config.Neighbor, len(v.Config.Neighbors))
-		for i := range v.Config.Neighbors {
-			neighbors[v.Config.Neighbors[i].Name] = &v.Config.Neighbors[i]
+		neighbors := make(map[string]*config.Neighbor, len(c.Neighbors))
+		for i := range c.Neighbors {
+			neighbors[c.Neighbors[i].Name] = &c.Neighbors[i]
 		}
 		words := wording{reasons: memo.PerList[announce.Reason, []*pharosv1.Reason]{}}
 		var out *pharosv1.Announcement
-		for a := range announcements(v.Config, self, v.Gate, v.Handed, sessions) {
+		for a := range withOwn(announcements(c, self, v.Gate, v.Handed, sessions), v.Peering, self, sessions) {
 			if out == nil || !brief {
 				out = new(pharosv1.Announcement)
 			}

@@ -112,13 +112,14 @@ func (u *Updater) steer(ctx context.Context, view *reconcile.View, live []member
 	if view.Applied && len(voters) > 0 {
 		u.Flows.SetPeers(plan.FlowPeers(view.Config, u.Self.Name, voters, live))
 	}
-	t, known := plan.SteeringTable(view.Config, u.Self, voters, live, interfaces)
+	c := view.Peering.In(view.Config)
+	t, known := plan.SteeringTable(c, u.Self, voters, live, interfaces)
 	if t != nil {
 		sessions := u.Speaker.Status()
 		t.Unrest, t.CutOff = unrest(live, sessions), isCutOff(u.Self.Name, live, sessions, view.Shortfalls)
 		t.Interfaces = plan.WithForwarding(t.Interfaces, u.Forwarding.Interfaces())
 	}
-	u.setEnvironment(ctx, t, known, plan.Environment{Interfaces: interfaces, Absent: plan.AbsentNodes(u.Self.Name, voters, live)})
+	u.setEnvironment(ctx, t, known, plan.Environment{Interfaces: interfaces, Uplinks: plan.Uplinks(c, u.Self, interfaces), Absent: plan.AbsentNodes(u.Self.Name, voters, live)})
 	if !view.Applied || !known {
 		return
 	}

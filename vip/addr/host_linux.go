@@ -2,6 +2,7 @@ package addr
 
 import (
 	"errors"
+	"math"
 	"net"
 	"net/netip"
 
@@ -15,7 +16,9 @@ import (
 func hostAddr(a netip.Addr) *netlink.Addr {
 	n := &netlink.Addr{IPNet: &net.IPNet{IP: a.AsSlice(), Mask: net.CIDRMask(a.BitLen(), a.BitLen())}}
 	if a.Is6() {
-		n.Flags = unix.IFA_F_NODAD
+		// A link without a global address takes its source address from lo. A deprecated one is the last choice
+		// (RFC 6724 5, rule 3), so that the node's connections do not start from a VIP.
+		n.Flags, n.PreferedLft, n.ValidLft = unix.IFA_F_NODAD, 0, math.MaxUint32
 	}
 	return n
 }

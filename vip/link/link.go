@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -23,6 +24,11 @@ type Interface struct {
 	// Addresses whose duplicate address detection is in progress or has failed
 	// are left out.
 	Addresses []netip.Prefix
+}
+
+// Has reports whether the interface has an address.
+func (i Interface) Has(a netip.Addr) bool {
+	return slices.ContainsFunc(i.Addresses, func(p netip.Prefix) bool { return p.Addr() == a })
 }
 
 // List returns the interfaces of this network namespace.

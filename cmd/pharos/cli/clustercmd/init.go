@@ -18,6 +18,7 @@ import (
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/views"
 	"github.com/pharos-lb/pharos/node/formation"
 	"github.com/pharos-lb/pharos/node/nodefile"
+	"github.com/pharos-lb/pharos/node/uplink"
 )
 
 // nodeFlags holds the flags of init and join that describe the new node.
@@ -190,7 +191,7 @@ type joinView struct {
 
 func newJoinCommand(o *cli.Options, home nodeHome) *cobra.Command {
 	flags := &nodeFlags{}
-	var token string
+	var token, file string
 	cmd := &cobra.Command{
 		Use:   "join MEMBER",
 		Short: "Join this machine to a cluster, as a new node",
@@ -198,6 +199,10 @@ func newJoinCommand(o *cli.Options, home nodeHome) *cobra.Command {
 from "pharos init" or "pharos token create". The token identifies the cluster's
 certificate authority, so no secret is sent to a server of another cluster. If a step
 fails, nothing is left behind.
+
+If the node's address is on lo, and reachable only by BGP, give the cluster's configuration
+with -f or PHAROS_CONFIG_FILE. The node announces its address to the neighbors in that file
+until it has the current configuration. Nothing else in the file is used.
 
 If the pharos service is already waiting, as it is after the package is installed, it
 starts the node automatically.`,
@@ -217,18 +222,30 @@ starts the node automatically.`,
 			if err := hasAddress(config.Address); err != nil {
 				return fmt.Errorf("%w: nothing was changed, and the token is still valid", err)
 			}
+			neighbors, err := joinUplinks(cmd, o.Dir, file, config.Name)
+			if err != nil {
+				return err
+			}
+			announced, err := reach(cmd.Context(), config, neighbors, cli.WithPort(args[0]))
+			if err != nil {
+				return err
+			}
 			fresh, held := !exists(o.Dir), placeHeld(o.Dir)
 			joined, err := setup.Join(cmd.Context(), setup.Joining{
 				Server: cli.WithPort(args[0]), Token: token, Name: config.Name, Address: config.Address, Dir: o.Dir,
 			})
+			announced.Stop()
 			if err != nil {
 				return err
 			}
 			delete(joined.Members, config.Name)
 			config.Peers = slices.Sorted(maps.Values(joined.Members))
-			if err := home.write(o.Dir, config); err != nil {
+			if err = uplink.SaveSealed(o.Dir, neighbors); err == nil { // A waiting service starts as soon as there is a node file.
+				err = home.write(o.Dir, config)
+			}
+			if err != nil {
 				err = fmt.Errorf("the cluster accepted the node, but this machine could not save its files: %w: run \"pharos member remove %s\" on a member, and join again with a new token", err, config.Name)
-				return errors.Join(err, undo(o.Dir, fresh))
+				return errors.Join(err, uplink.Save(o.Dir, nil), undo(o.Dir, fresh))
 			}
 			if joined.ClockOffset.Abs() > clockWarning {
 				fmt.Fprintf(cmd.ErrOrStderr(), "pharos: warning: this machine's clock and the member's clock differ by %s: synchronize them by NTP, since tokens and certificates depend on the time\n", cli.Duration(joined.ClockOffset.Abs()))
@@ -249,5 +266,6 @@ starts the node automatically.`,
 	}
 	flags.add(cmd)
 	cmd.Flags().StringVar(&token, "token", "", "the join token (required)")
+	cmd.Flags().StringVarP(&file, "file", "f", "", "a configuration with the neighbors to announce this node's address to, or - for standard input")
 	return cmd
 }

@@ -195,6 +195,11 @@ func (r *recovery) rejoin(args []string, view *recoverView) error {
 	} else if asked, _ = r.others(false); len(asked) == 0 {
 		return fmt.Errorf("%s does not know the address of another member: run \"pharos recover ADDRESS\" with one; if there is no other member, read about --alone in \"pharos recover --help\"", r.config.Name)
 	}
+	announced, err := reachAgain(r.cmd.Context(), r.o.Dir, r.config, asked)
+	if err != nil {
+		return err
+	}
+	defer announced.Stop()
 	if r.runs { // with its old log, it must not become a voter for a moment
 		status, err := r.own()
 		if err != nil {

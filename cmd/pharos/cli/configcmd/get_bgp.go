@@ -153,7 +153,7 @@ func (v announcementsView) table(w io.Writer) {
 		if a.Interface != "" {
 			to = "on " + a.Interface
 		}
-		cli.Row(w, a.VIP, a.Prefix, a.Node, to, cli.YesNo(a.Announced), a.NextHop, a.asPath(), a.others(), strings.Join(why, "; "))
+		cli.Row(w, cmp.Or(a.VIP, "(node)"), a.Prefix, a.Node, to, cli.YesNo(a.Announced), a.NextHop, a.asPath(), a.others(), strings.Join(why, "; "))
 	}
 	fmt.Fprintf(w, "%d of %d are announced.\n", announced, len(v.Announcements))
 	views.PrintUnasked(w, v.Unasked)
