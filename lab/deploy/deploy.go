@@ -35,6 +35,7 @@ type Lab interface {
 	Formation() topo.Formation
 	NodesOf(role topo.Role) []netns.Node
 	Cable(node string) (own, other topo.Endpoint, err error)
+	PortsOf(machine string) []topo.Port
 	HardwareAddress(ctx context.Context, node string) (string, error)
 	// Command returns a command that runs on a machine of the lab.
 	Command(ctx context.Context, machine string, argv ...string) *exec.Cmd
@@ -235,15 +236,21 @@ func (d *deployment) apply(ctx context.Context) error {
 	return nil
 }
 
-// converge waits until each router uses all nodes for every VIP. In a lab without a router,
+// converge waits until each router uses all nodes for every VIP, and each spine all its leaves. In a lab without a router,
 // it waits until some node answers for each VIP.
 func (d *deployment) converge(ctx context.Context) error {
 	routers := At(d.site, d.lab.NodesOf(topo.RoleRouter))
 	if len(routers) == 0 {
 		return d.held(ctx)
 	}
-	want := len(d.nodes)
 	for _, router := range routers {
+		want, what := len(d.nodes), "nodes"
+		if ports := d.lab.PortsOf(router.Name); !topo.FacesNodes(ports) {
+			noLeaf := func(p topo.Port) bool {
+				return p.PeerRole != topo.RoleRouter || !topo.FacesNodes(d.lab.PortsOf(p.Peer.Node))
+			}
+			want, what = len(slices.DeleteFunc(ports, noLeaf)), "leaves"
+		}
 		for _, v := range d.lab.VIPsAt(d.site) {
 			vip := v.Address
 			err := d.await(ctx, func(ctx context.Context) error {
@@ -257,10 +264,10 @@ func (d *deployment) converge(ctx context.Context) error {
 				return nil
 			})
 			if err != nil {
-				return fmt.Errorf("wait for router %s to send VIP %s to all %d nodes: %w (`pharos explain vip` on a node says why it does not announce)", router.Name, vip, want, err)
+				return fmt.Errorf("wait for router %s to send VIP %s to all %d %s: %w (`pharos explain vip` on a node says why it does not announce)", router.Name, vip, want, what, err)
 			}
 		}
-		d.progress(fmt.Sprintf("%s spreads %d VIP addresses over %d nodes", router.Name, len(d.lab.VIPsAt(d.site)), want))
+		d.progress(fmt.Sprintf("%s spreads %d VIP addresses over %d %s", router.Name, len(d.lab.VIPsAt(d.site)), want, what))
 	}
 	return nil
 }

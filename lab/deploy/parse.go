@@ -73,7 +73,7 @@ func ParseMembers(data []byte) ([]Member, error) {
 }
 
 // ParseRoute returns the next hops from the output of "ip -j route show exact", sorted and
-// without duplicates. A route without a gateway has none.
+// without duplicates. A route without a gateway has none. A link-local address has its interface as its zone.
 func ParseRoute(data []byte) ([]netip.Addr, error) {
 	// iproute2 prints nothing, or an empty list, when there is no route.
 	if len(bytes.TrimSpace(data)) == 0 {
@@ -84,6 +84,7 @@ func ParseRoute(data []byte) ([]netip.Addr, error) {
 	}
 	type hop struct {
 		Gateway string   `json:"gateway"`
+		Dev     string   `json:"dev"`
 		Via     *via     `json:"via"` // a gateway of the other address family
 		Flags   []string `json:"flags"`
 	}
@@ -108,6 +109,9 @@ func ParseRoute(data []byte) ([]netip.Addr, error) {
 			addr, err := netip.ParseAddr(text)
 			if err != nil {
 				return nil, fmt.Errorf("next hop: %w", err)
+			}
+			if addr.IsLinkLocalUnicast() {
+				addr = addr.WithZone(h.Dev)
 			}
 			addresses = append(addresses, addr)
 		}

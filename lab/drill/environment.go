@@ -12,6 +12,7 @@ import (
 
 	"github.com/pharos-lb/pharos/lab/drill/service"
 	"github.com/pharos-lb/pharos/lab/fault"
+	"github.com/pharos-lb/pharos/lab/topo"
 	"github.com/pharos-lb/pharos/lab/traffic/follow"
 )
 
@@ -67,6 +68,12 @@ const (
 // RouterStop stops the router's routing daemons, and is reverted by starting them. It
 // concerns no single node.
 const RouterStop Kind = "router-stop"
+
+// These are the faults of one of two paths to the nodes. They are reverted by setting the links up.
+const (
+	UplinkDown Kind = "uplink-down" // a node's link to the first router goes down
+	LeafDown   Kind = "leaf-down"   // all links of a router go down
+)
 
 // These are the faults of a server behind the nodes.
 const (
@@ -132,6 +139,13 @@ type Routed interface {
 	Routers() []string
 	// SenderOf returns a command that runs on one of the routers.
 	SenderOf(ctx context.Context, router string, argv ...string) *exec.Cmd
+}
+
+// Cabled is an Environment that knows the links of its routers. The next hops on unnumbered links need that for their names.
+type Cabled interface {
+	Ports(router string) []topo.Port
+	// LastLeaf returns the last of the routers that are next to the nodes.
+	LastLeaf() string
 }
 
 // Tidier is an Environment that can end the connections that an earlier drill has left on a node. The

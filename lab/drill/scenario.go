@@ -58,6 +58,8 @@ type Scenario struct {
 	// Patience is the smallest timeout of the probes, for faults that delay an answer by more
 	// than the usual timeout.
 	Patience time.Duration
+	// Holds is the number of connections that the client holds open, unless the user chooses one.
+	Holds int
 	// Limits are the default limits, which the caller can change.
 	Limits oracle.Limits
 	// Segment describes the drill on an environment without a router. If it has no story, the drill
@@ -83,7 +85,7 @@ const converges = 100 * time.Millisecond
 func Scenarios() []Scenario {
 	return []Scenario{
 		nodeKill(), drain(), nodeRestart(), listenerHang(), silentLoss(), nodeFreeze(),
-		linkDown(), linkDownRouter(), bgpReset(), bfdCut(),
+		linkDown(), linkDownRouter(), uplinkLoss(), leafLoss(), bgpReset(), bfdCut(),
 		leaderKill(), leaderCut(), quorumLoss(), controlCut(), partition(),
 		certificateExpired(), diskFull(), diskFullEverywhere(),
 		rollingRestart(), rollingUpgrade(), cpuStarve(), memoryPressure(), oomKill(), descriptorsExhausted(), clockJump(),

@@ -61,6 +61,9 @@ func (r *routes) nodes(known map[string]string) []string {
 	for _, h := range r.table.Hops() {
 		name, ok := known[h.Gateway.WithZone("").String()]
 		if !ok {
+			name, ok = known["%"+h.Device]
+		}
+		if !ok {
 			name = h.String()
 		}
 		names = append(names, name)

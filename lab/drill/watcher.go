@@ -34,7 +34,7 @@ type table interface {
 	// shown reads the output of that command.
 	shown(out []byte) error
 	// nodes returns the nodes to which the target's traffic goes, sorted. known has their
-	// names by address. Addresses that are not in it are returned as they are.
+	// names by address, or by "%" and the interface. Addresses that are not in it are returned as they are.
 	nodes(known map[string]string) []string
 }
 
@@ -170,7 +170,7 @@ func (w *watcher) nodes() []string {
 	if w.words.unwatched {
 		return w.env.Nodes()
 	}
-	return w.table.nodes(w.env.NodeNames())
+	return w.table.nodes(w.names())
 }
 
 // await waits until traffic goes to the node or, if present is false, until it does not.
@@ -249,7 +249,7 @@ func (w *watcher) finish(ctx context.Context) ([]oracle.NextHops, []oracle.Reaso
 	if err == nil {
 		err = final.shown(out)
 	}
-	there := final.nodes(w.env.NodeNames())
+	there := final.nodes(w.names())
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	doubt := func(message string) []oracle.Reason {

@@ -69,6 +69,8 @@ var ofMachines = []drillRow{
 	{name: "latency", refused: "cannot delay packets"},
 	{name: "clock-jump", refused: "shares this machine's clock"},
 	{name: "arp-conflict", refused: "announces the VIP by BGP"},
+	{name: "uplink-loss", refused: "no second path"}, // TestFabric runs these two
+	{name: "leaf-loss", refused: "no second path"},
 	{name: "leave"},
 	{name: "rolling-restart"},
 	{name: "rolling-upgrade"},

@@ -91,6 +91,9 @@ func (p *Plan) NodesOf(role topo.Role) []Node {
 // Links returns the links between the machines.
 func (p *Plan) Links() []topo.Link { return slices.Clone(p.topology.Links) }
 
+// PortsOf returns the ports of a machine.
+func (p *Plan) PortsOf(machine string) []topo.Port { return p.topology.PortsOf(machine) }
+
 // Cable returns both ends of a node's first link. It returns ErrNoNode if the node has none.
 func (p *Plan) Cable(node string) (own, other topo.Endpoint, err error) {
 	for _, link := range p.topology.Links {

@@ -18,7 +18,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/textfile"
 )
 
-//go:embed anycast.clab.yml anycast dual-router.clab.yml dual-router l2.clab.yml l2 two-sites.clab.yml two-sites
+//go:embed anycast.clab.yml anycast dual-router.clab.yml dual-router fabric.clab.yml fabric l2.clab.yml l2 two-sites.clab.yml two-sites
 var embedded embed.FS
 
 // suffix is the end of a topology file's name.

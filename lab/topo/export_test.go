@@ -50,11 +50,11 @@ func TestAnExportNeedsNoImageOfOurs(t *testing.T) {
 
 func TestARefusedExportWritesNothing(t *testing.T) {
 	for want, export := range map[string]Export{
-		"choose one of anycast, dual-router, l2": {Topology: "ring", Image: "frr", Program: "/p"},
-		"not a valid lab name":                   {Topology: "l2", Name: "My Lab", Image: "frr", Program: "/p"},
-		"not the name of an image":               {Topology: "l2", Program: "/p"},
-		"cannot bind /a:b":                       {Topology: "l2", Image: "frr", Program: "/a:b"},
-		"is not empty":                           {Topology: "l2", Image: "frr", Program: "/p"},
+		"choose one of anycast, dual-router, fabric, l2": {Topology: "ring", Image: "frr", Program: "/p"},
+		"not a valid lab name":                           {Topology: "l2", Name: "My Lab", Image: "frr", Program: "/p"},
+		"not the name of an image":                       {Topology: "l2", Program: "/p"},
+		"cannot bind /a:b":                               {Topology: "l2", Image: "frr", Program: "/a:b"},
+		"is not empty":                                   {Topology: "l2", Image: "frr", Program: "/p"},
 	} {
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, "notes"), nil, 0o600); err != nil {

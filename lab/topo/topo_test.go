@@ -116,7 +116,7 @@ func TestTheL2TopologyIsOneSegment(t *testing.T) {
 }
 
 func TestOpenByName(t *testing.T) {
-	if names := Names(); !slices.Equal(names, []string{"anycast", "dual-router", "l2", "two-sites"}) {
+	if names := Names(); !slices.Equal(names, []string{"anycast", "dual-router", "fabric", "l2", "two-sites"}) {
 		t.Errorf("names %v", names)
 	}
 	for _, name := range Names() {

@@ -43,6 +43,14 @@ func (l *Lab) Fault(kind drill.Kind, node string, from ...string) (fault.Injecto
 		return nil, fmt.Errorf("%w: %s: %s announces the VIP by BGP, and this fault needs a VIP in mode arp", drill.ErrNoFault, kind, l.Name())
 	case kind == drill.SessionReset && slices.Contains(l.nodes, node):
 		return l.sessionReset(node), nil
+	case kind == drill.LeafDown, kind == drill.UplinkDown && slices.Contains(l.nodes, node):
+		if err := l.secondPath(kind); err != nil {
+			return nil, err
+		}
+		if kind == drill.LeafDown {
+			return l.leafDown(l.LastLeaf()), nil
+		}
+		return linkDown(l.lab, l.portTo(node).Peer), nil
 	}
 	return l.fault(kind, node, from...)
 }
@@ -116,6 +124,8 @@ func (l *machines) fault(kind drill.Kind, node string, from ...string) (fault.In
 		return loss.Script().Injector(l.shell(node)), nil
 	case drill.LinkDown, drill.FarLinkDown:
 		return LinkDown(l.lab, node, kind == drill.FarLinkDown)
+	case drill.UplinkDown, drill.LeafDown:
+		return nil, noSecondPath(kind, node)
 	case drill.DiskFull:
 		if !l.lab.HasOwnDisk(node) {
 			return nil, fmt.Errorf("%w: %s: the data of %s is on this machine's disk, which a drill must not fill: bring the lab up with --disk 128", drill.ErrNoFault, kind, node)
@@ -179,10 +189,14 @@ func LinkDown(lab Breakable, node string, far bool) (fault.Injector, error) {
 	if far {
 		end = other
 	}
+	return linkDown(lab, end), nil
+}
+
+func linkDown(lab Breakable, end topo.Endpoint) fault.Injector {
 	return (&fault.Link{
 		Device: end.Interface,
 		Run:    func(ctx context.Context, argv ...string) *exec.Cmd { return lab.Command(ctx, end.Node, argv...) },
-	}).WithFailsafe(), nil
+	}).WithFailsafe()
 }
 
 // sessionReset returns an injector that ends the router's BGP session with a node. There is
@@ -193,6 +207,9 @@ func (l *Lab) sessionReset(node string) fault.Injector {
 		if a.Is4() { // the lab's sessions run over IPv4
 			argv = append(argv, "-c", "clear bgp "+a.String())
 		}
+	}
+	if p := l.portTo(node); p.Interface != "" && !p.Numbered {
+		argv = []string{"vtysh", "-c", "clear bgp " + p.Interface}
 	}
 	return &fault.Command{
 		InjectWith: func(ctx context.Context) *exec.Cmd { return l.Sender(ctx, argv...) },
@@ -220,12 +237,17 @@ func (l *Lab) Detection(ctx context.Context, node string) (time.Duration, error)
 	for _, a := range l.addresses(node) {
 		addresses = append(addresses, a.String())
 	}
+	if p := l.portTo(node); p.Interface != "" && !p.Numbered {
+		addresses = []string{p.Interface}
+	}
 	return detectionOf(out, addresses)
 }
 
+// detectionOf finds the session by its peer's address, or by its interface.
 func detectionOf(peers []byte, addresses []string) (time.Duration, error) {
 	var all []struct {
 		Peer       string `json:"peer"`
+		Interface  string `json:"interface"`
 		Status     string `json:"status"`
 		Receive    int    `json:"receive-interval"`         // ms
 		RemoteSend int    `json:"remote-transmit-interval"` // ms
@@ -235,7 +257,7 @@ func detectionOf(peers []byte, addresses []string) (time.Duration, error) {
 		return 0, fmt.Errorf("read the router's BFD sessions: %w", err)
 	}
 	for _, p := range all {
-		if slices.Contains(addresses, p.Peer) && p.Status == "up" {
+		if (slices.Contains(addresses, p.Peer) || slices.Contains(addresses, p.Interface)) && p.Status == "up" {
 			return time.Duration(p.RemoteMult*max(p.Receive, p.RemoteSend)) * time.Millisecond, nil
 		}
 	}

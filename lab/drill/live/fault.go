@@ -70,6 +70,9 @@ func (s *Cluster) refuse(step drill.Step) error {
 		}
 		return nil
 	}
+	if step.Kind == drill.UplinkDown || step.Kind == drill.LeafDown {
+		return fmt.Errorf("%w: %s: it runs only in a lab, whose links are known: run it with --lab", drill.ErrNoFault, step.Kind)
+	}
 	server := slices.Contains(s.servers, step.Node)
 	for _, n := range append([]string{step.Node}, step.From...) {
 		if !server && step.Kind != drill.RouterStop && !slices.Contains(s.nodes, n) {

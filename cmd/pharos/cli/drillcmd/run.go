@@ -120,6 +120,9 @@ wrong usage; 3 the run is invalid or did not finish, and proves nothing.`,
 				return judged
 			}
 			options.DetectedGap = !cmd.Flags().Changed("max-gap")
+			if !cmd.Flags().Changed("held") {
+				held = scenario.Holds
+			}
 			if held > 0 {
 				args, err := heldArgs(cmd, env, held, heldPath)
 				if err != nil {

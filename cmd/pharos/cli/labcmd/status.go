@@ -34,6 +34,8 @@ type labNodeStatus struct {
 	Addresses []netip.Addr    `json:"addresses"`
 	Netns     string          `json:"netns"`
 	Processes []netns.Process `json:"processes"`
+
+	ports []topo.Port
 }
 
 type labVIPStatus struct {
@@ -81,7 +83,7 @@ func readLabStatus(ctx context.Context, l anyLab) (*labStatus, error) {
 	status := &labStatus{Name: l.Name(), Dir: l.Dir(), VIPs: []labVIPStatus{}}
 	routers := l.NodesOf(topo.RoleRouter)
 	for _, n := range l.Nodes() {
-		node := labNodeStatus{Name: n.Name, Role: n.Role, Site: n.Site, Addresses: n.Addresses, Netns: l.NetnsPath(n.Name), Processes: []netns.Process{}}
+		node := labNodeStatus{Name: n.Name, Role: n.Role, Site: n.Site, Addresses: n.Addresses, Netns: l.NetnsPath(n.Name), Processes: []netns.Process{}, ports: l.PortsOf(n.Name)}
 		for _, p := range processes {
 			if p.Node == n.Name {
 				node.Processes = append(node.Processes, p)
@@ -143,10 +145,22 @@ func (s *labStatus) print(w io.Writer) error {
 		for _, router := range slices.Sorted(maps.Keys(v.NextHops)) {
 			hops := "none: no node announces it"
 			if len(v.NextHops[router]) > 0 {
-				hops = strings.Trim(fmt.Sprint(v.NextHops[router]), "[]")
+				hops = strings.Join(cli.Map(v.NextHops[router], func(hop netip.Addr) string { return s.nameOf(router, hop) }), " ")
 			}
 			fmt.Fprintf(table, "%s\t%s\t%s\n", v.Address, router, hops)
 		}
 	}
 	return table.Flush()
+}
+
+// nameOf returns a next hop for people. A link-local address tells them nothing, so it returns the machine on that link.
+func (s *labStatus) nameOf(router string, hop netip.Addr) string {
+	for _, n := range s.Nodes {
+		for _, p := range n.ports {
+			if n.Name == router && p.Interface == hop.Zone() && p.PeerRole != topo.RoleSwitch {
+				return p.Peer.Node + "%" + p.Interface
+			}
+		}
+	}
+	return hop.String()
 }
