@@ -38,6 +38,9 @@ func (c *Commands) Nodes() []string {
 // NodeNames implements Environment.
 func (c *Commands) NodeNames() map[string]string { return c.Peers }
 
+// SiteOf implements AcrossSites. For a drill of a site, Peers names the sites.
+func (c *Commands) SiteOf(name string) string { return name }
+
 // Prober implements Environment.
 func (c *Commands) Prober(ctx context.Context, args ...string) *exec.Cmd {
 	return exec.CommandContext(ctx, c.Binary, append([]string{"drill", "probe"}, args...)...)

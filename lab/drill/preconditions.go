@@ -116,6 +116,9 @@ var ErrAborted = errors.New("the drill was aborted")
 // PlanPreconditions returns the answers of the preconditions that depend only on the plan, if all nodes
 // work.
 func PlanPreconditions(s Scenario, p Plan, nodes []string, keep int, force bool) []Precondition {
+	if s.Sites { // the other sites do not depend on this one
+		return nil
+	}
 	if s.Rolls && len(p.Steps) > 0 {
 		p.Steps = p.Steps[:1] // each step is reverted before the next one
 	}

@@ -16,6 +16,9 @@ func newRun(ctx context.Context, env Environment, s Scenario, o Options) (*run, 
 	if err := o.Validate(); err != nil {
 		return nil, Stage{}, err
 	}
+	if err := s.fitsSites(env); err != nil {
+		return nil, Stage{}, err
+	}
 	stage, err := s.staged(ctx, env, o)
 	if err != nil {
 		return nil, Stage{}, err
@@ -195,6 +198,9 @@ func (s Scenario) likely(env Environment) []string {
 }
 
 func (s Scenario) choose(env Environment, name string) (string, error) {
+	if across, ok := env.(AcrossSites); ok && s.Sites { // the first site is the default, since a later one may be a standby
+		return choose(env, env.Nodes(), cmp.Or(across.SiteOf(name), env.Nodes()[0]))
+	}
 	if name == "" {
 		return choose(env, s.likely(env), name)
 	}

@@ -20,11 +20,11 @@ func (r *run) watchOthers(ctx context.Context) (wait func(), err error) {
 		}
 	}
 	routed, ok := r.env.(Routed)
-	if !ok || len(routed.Routers()) < 2 {
+	if !ok || len(routed.Routers())+len(coresOf(r.env)) < 2 {
 		return wait, nil
 	}
 	r.history.RouterName = routed.Routers()[0]
-	for _, name := range routed.Routers()[1:] {
+	for _, name := range slices.Concat(routed.Routers()[1:], coresOf(r.env)) {
 		if slices.ContainsFunc(r.plan.Steps, func(s Step) bool { return s.Kind == LeafDown && s.Node == name }) { // it forwards nothing
 			continue
 		}
@@ -69,7 +69,10 @@ func (r *run) awaitOthers(ctx context.Context, present bool) error {
 func (r *run) finishOthers(ctx context.Context) {
 	for _, w := range r.others {
 		changes, doubts := w.finish(ctx)
-		r.history.Others = append(r.history.Others, oracle.Record{Name: w.name, Changes: changes, Apart: w.isSpine() || r.plan.ofOneRouter() || r.scenario.Passing})
+		core := slices.Contains(coresOf(r.env), w.name)
+		r.history.Others = append(r.history.Others, oracle.Record{
+			Name: w.name, Changes: changes, Apart: w.isSpine() || r.plan.ofOneRouter() || r.scenario.Passing, Steady: core && !r.scenario.Empties,
+		})
 		r.history.Doubts = append(r.history.Doubts, doubts...)
 	}
 }

@@ -266,6 +266,12 @@ func (r *run) begins() error {
 		}
 		return nil
 	}
+	if r.scenario.Sites { // a standby is no next hop yet
+		if !has {
+			return fmt.Errorf("site %s carries no traffic, since the router sends %s to %q: choose a site that does with --node", r.node, r.env.Target().Addr(), strings.Join(hops, ", "))
+		}
+		return nil
+	}
 	if !has || len(hops) < 2 {
 		return fmt.Errorf("the router has %d next hops for %s (%s): the drill needs at least two, including %s", len(hops), r.env.Target().Addr(), strings.Join(hops, ", "), r.node)
 	}

@@ -41,6 +41,10 @@ type Scenario struct {
 	Staged bool
 	// Servers means that the drill breaks servers behind the nodes, not nodes.
 	Servers bool
+	// Sites means that the drill breaks a whole site: see AcrossSites.
+	Sites bool
+	// OneSite is the reason why the drill cannot run beside another site. It is empty if it can.
+	OneSite string
 	// Drifts means, together with Stays, that next hops may change after the fault was
 	// reverted, as long as no client notices.
 	Drifts bool
@@ -93,6 +97,7 @@ func Scenarios() []Scenario {
 		burst(), slowLoris(), connectionFlood(), largeBodies(),
 		slowBodies(), slowReaders(), synFlood(), http2Resets(), greedyClient(),
 		backendKill(), backendFlap(), backendSlow(), backendErrors(), Cascade(), allDown(),
+		siteLoss(), siteDrain(),
 	}
 }
 

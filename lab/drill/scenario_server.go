@@ -120,7 +120,7 @@ Judged: starting 1.5 s after the loss, at least 70 % of requests are served (the
 refused with status 503, and no client waits more than a second. Without load shedding, the servers would answer no
 request in time. Failures stop within 2 s after the servers restart, both get connections again, and the router keeps
 every next hop.`
-	s.Staged, s.Picks = true, true
+	s.Staged, s.Picks, s.OneSite = true, true, "the others would get connections for a service that they lack"
 	s.Plan = func(_ context.Context, env Environment, kind Kind, node string, _ Options) (Plan, error) {
 		p := several(kind, node, s.turned(env, node)[:2])
 		p.Apart = 500 * time.Millisecond
@@ -140,7 +140,7 @@ every next hop.`
 // allDown kills all servers.
 func allDown() Scenario {
 	s := backendKill()
-	s.Name = "all-down"
+	s.Name, s.OneSite = "all-down", "the others would take the traffic, so that no connection meets the fault"
 	s.Summary = "all backend servers are killed and restarted"
 	s.Story = `Kills all servers at the same time, and then restarts them. No request can be served in between, but the nodes must
 not make the outage worse by withdrawing the VIP or leaving clients waiting.

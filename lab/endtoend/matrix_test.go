@@ -71,6 +71,8 @@ var ofMachines = []drillRow{
 	{name: "arp-conflict", refused: "announces the VIP by BGP"},
 	{name: "uplink-loss", refused: "no second path"}, // TestFabric runs these two
 	{name: "leaf-loss", refused: "no second path"},
+	{name: "site-loss", refused: "needs a second site"}, // TestTwoSites runs these two
+	{name: "site-drain", refused: "needs a second site"},
 	{name: "leave"},
 	{name: "rolling-restart"},
 	{name: "rolling-upgrade"},

@@ -39,6 +39,7 @@ type machines struct {
 	target  netip.AddrPort
 	router  string // the first router; empty: there is none
 	routers []string
+	cores   []string // the routers that choose among the sites; routers, nodes and servers are those of one site
 	client  string
 	names   map[string]string
 	nodes   []string
@@ -60,6 +61,8 @@ type LabConfig struct {
 	Port          uint16        // port of the HTTP listener
 	DrainDeadline time.Duration // deadline of a drain, at which open connections are cut
 	Keep          int           // number of nodes that a drill must not break
+	Target        string        // machine or site that the drill breaks; empty: one of the first site
+	Sites         bool          // the drill breaks a whole site
 	Force         bool          // override the preconditions that allow that
 }
 
@@ -78,7 +81,21 @@ func NewLab(ctx context.Context, lab Breakable, c LabConfig) (drill.Environment,
 		}
 	}
 	m.target = netip.AddrPortFrom(vip, c.Port)
+	site := chosenSite(lab, c.Target)
 	for _, n := range lab.Nodes() {
+		for _, a := range n.Addresses {
+			if n.Role == topo.RoleNode {
+				m.names[a.String()] = n.Name
+			} else if n.Role == topo.RoleRouter && n.Site != "" {
+				m.names[a.String()] = n.Site
+			}
+		}
+		if n.Site != site && n.Role != topo.RoleClient {
+			if n.Site == "" && n.Role == topo.RoleRouter {
+				m.cores = append(m.cores, n.Name)
+			}
+			continue
+		}
 		switch n.Role {
 		case topo.RoleRouter:
 			m.router = cmp.Or(m.router, n.Name)
@@ -89,9 +106,6 @@ func NewLab(ctx context.Context, lab Breakable, c LabConfig) (drill.Environment,
 			m.servers = append(m.servers, n.Name)
 		case topo.RoleNode:
 			m.nodes = append(m.nodes, n.Name)
-			for _, a := range n.Addresses {
-				m.names[a.String()] = n.Name
-			}
 		}
 	}
 	if m.client == "" || len(m.nodes) == 0 {
@@ -99,6 +113,9 @@ func NewLab(ctx context.Context, lab Breakable, c LabConfig) (drill.Environment,
 	}
 	if m.router == "" {
 		return newSegmentLab(ctx, m)
+	}
+	if c.Sites && len(m.cores) > 0 {
+		return newSitesLab(m), nil
 	}
 	return &Lab{m}, nil
 }
@@ -156,7 +173,8 @@ func (l *machines) Control(ctx context.Context, node string, args ...string) *ex
 // Tidy implements Tidier. It ends all connections to the lab's VIP, since only drills use
 // that.
 func (l *machines) Tidy(ctx context.Context) error {
-	for _, node := range l.nodes {
+	for _, n := range l.lab.NodesOf(topo.RoleNode) {
+		node := n.Name
 		if _, err := subprocess.Output(l.lab.Command(ctx, node, "ss", "-K", "state", "connected", "sport", "=", ":"+strconv.Itoa(int(l.target.Port())))); err != nil {
 			return fmt.Errorf("end the connections that an earlier drill left on %s: %w", node, err)
 		}

@@ -103,6 +103,21 @@ func (j *judge) clean(step Step, limit, to time.Duration) (string, time.Duration
 	return what, done + limit, wrong, nil
 }
 
+// BeyondRouter demands that the longest gap exceeds the router's own convergence by at most this time. The convergence
+// counts from the end of the first step, so that a slow injection does not raise the limit.
+type BeyondRouter struct{ Limit time.Duration }
+
+func (d BeyondRouter) judge(j *judge, f span) (string, time.Duration, string, *Reason) {
+	if !j.v.Windows[1].Observed { // that is a doubt already
+		return "", 0, "", nil
+	}
+	converged, wrong := max(0, j.v.Windows[1].Converged-f.from), ""
+	if j.v.LongestGap > converged+d.Limit {
+		wrong = fmt.Sprintf("it was %v", round(j.v.LongestGap))
+	}
+	return fmt.Sprintf("the longest gap is at most %v beyond the router's convergence, which took %v once the fault was in place", d.Limit, round(converged)), f.from + converged, wrong, nil
+}
+
 // HalfWithin demands that half of the connections are answered within this time during the
 // fault. Something slow must not delay everything else.
 type HalfWithin struct {

@@ -308,6 +308,11 @@ func (j *judge) broken() []Reason {
 			}
 		}
 	}
+	for _, r := range j.h.Others {
+		if changes := j.changes(r.Changes); r.Steady && len(changes) > 1 {
+			add(HopsChanged, "%s moved traffic between sites after %v: its next hops became [%s]", r.Name, round(changes[1].At), strings.Join(changes[1].NextHops, " "))
+		}
+	}
 	for _, c := range j.v.Checks {
 		if c.Wrong != "" {
 			add(CheckFailed, "%s: %s", c.What, c.Wrong)

@@ -94,6 +94,8 @@ type Record struct {
 	Changes []NextHops // as History.Router
 	// Apart means that the steps did not concern this router, so it is not judged.
 	Apart bool
+	// Steady means that its next hops must never change, even if it is Apart. They are sites, which share no connections.
+	Steady bool
 }
 
 // NextHops has the nodes to which the router, or the client itself, sends the target's

@@ -144,6 +144,7 @@ func (f *drillFlags) environment(ctx context.Context) (drill.Environment, error)
 		}
 	}
 	c := inlab.LabConfig{Binary: binary, Port: cmp.Or(f.port, 80), DrainDeadline: f.drainDeadline, Keep: f.cluster.keep, Force: f.cluster.force}
+	c.Target, c.Sites = f.options.Node, f.scenario.Sites
 	if f.vip != "" {
 		if c.VIP, err = netip.ParseAddr(f.vip); err != nil {
 			return nil, fmt.Errorf("--vip: %w", err)

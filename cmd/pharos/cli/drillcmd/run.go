@@ -120,7 +120,7 @@ wrong usage; 3 the run is invalid or did not finish, and proves nothing.`,
 				return judged
 			}
 			options.DetectedGap = !cmd.Flags().Changed("max-gap")
-			if !cmd.Flags().Changed("held") {
+			if _, own := env.(*drill.Commands); !own && !cmd.Flags().Changed("held") { // only a lab's servers have the held path
 				held = scenario.Holds
 			}
 			if held > 0 {
@@ -177,7 +177,7 @@ wrong usage; 3 the run is invalid or did not finish, and proves nothing.`,
 	f := cmd.Flags()
 	f.StringVar(&flags.options.Node, "node", "", "the node to break, or \"any\" for a random one (default: the node that the drill requires; without a router, the VIP holder; otherwise the middle node, or each in turn with --repeat)")
 	f.IntVar(&repeat, "repeat", 1, "number of runs")
-	f.IntVar(&held, "held", 0, "connections to hold open with requests in flight, in addition to the probes")
+	f.IntVar(&held, "held", 0, "connections to hold open with requests in flight, in addition to the probes (default: set by the drill)")
 	f.StringVar(&heldPath, "held-path", "/slow?ms=200", "path of the requests on held connections; with --cluster, that of the probes by default")
 	f.DurationVar(&flags.options.Before, "before", flags.options.Before, "how long to watch before the fault")
 	f.DurationVar(&flags.options.Settle, "settle", flags.options.Settle, "how long to watch once the router has converged, or the VIP has moved; for a hang or a freeze, at least --probe-timeout")
