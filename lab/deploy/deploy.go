@@ -82,7 +82,9 @@ func clusterAt(ctx context.Context, lab Lab, site string, progress func(string))
 	if formation.Cluster {
 		steps = []func(context.Context) error{d.formed}
 	}
-	if !formation.Config {
+	if !formation.Cluster && d.unnumbered(d.nodes[0]) { // The others reach the first node only when it has its neighbors.
+		steps = slices.Insert(steps, 1, d.apply)
+	} else if !formation.Config {
 		steps = append(steps, d.apply)
 	}
 	for _, step := range append(steps, d.converge) {
@@ -108,6 +110,12 @@ func (d *deployment) formed(ctx context.Context) error {
 	}
 	d.progress("the nodes have formed their cluster")
 	return nil
+}
+
+// unnumbered reports whether none of a node's links has an address, so that it is reachable only by BGP.
+func (d *deployment) unnumbered(n netns.Node) bool {
+	ports := d.lab.PortsOf(n.Name)
+	return len(ports) > 0 && !slices.ContainsFunc(ports, func(p topo.Port) bool { return p.Numbered })
 }
 
 // identity returns the flags that describe a node, which are the same for init and join.
@@ -208,8 +216,15 @@ func (d *deployment) joinWith(ctx context.Context, n netns.Node, command JoinCom
 	if err != nil {
 		return err
 	}
+	var document []byte
+	if d.unnumbered(n) {
+		if document, err = d.lab.ClusterConfig(n.Site); err != nil {
+			return err
+		}
+		identity = append(identity, "--file", "-")
+	}
 	for again := 2; ; again-- {
-		_, err = d.pharos(ctx, n, append([]string{"join", command.Address, "--token", command.Token}, identity...)...)
+		_, err = d.pharosReading(ctx, document, n, append([]string{"join", command.Address, "--token", command.Token}, identity...)...)
 		if exit := new(exec.ExitError); again == 0 || !errors.As(err, &exit) || exit.ExitCode() != exitUncertain {
 			return err
 		}

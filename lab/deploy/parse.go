@@ -111,7 +111,8 @@ func ParseRoute(data []byte) ([]netip.Addr, error) {
 				return nil, fmt.Errorf("next hop: %w", err)
 			}
 			if addr.IsLinkLocalUnicast() {
-				addr = addr.WithZone(h.Dev)
+				// FRR 8 uses 169.254.0.1 on every unnumbered link, and only its mapped form can have a zone.
+				addr = netip.AddrFrom16(addr.As16()).WithZone(h.Dev)
 			}
 			addresses = append(addresses, addr)
 		}

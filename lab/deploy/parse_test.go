@@ -44,6 +44,7 @@ func TestParseRoute(t *testing.T) {
 		{"one next hop", `[{"dst":"198.51.100.1","gateway":"10.0.1.2","dev":"e1","protocol":"bgp","metric":20,"flags":[]}]`, "[10.0.1.2]", false},
 		{"an IPv4 route over IPv6", `[{"dst":"198.51.100.1","via":{"family":"inet6","host":"2001:db8:1::2"},"dev":"e1","flags":[]}]`, "[2001:db8:1::2]", false},
 		{"one link-local address on two links", `[{"dst":"x","nexthops":[{"via":{"family":"inet6","host":"fe80::1"},"dev":"e1"},{"via":{"family":"inet6","host":"fe80::1"},"dev":"e2"}]}]`, "[fe80::1%e1 fe80::1%e2]", false},
+		{"the same with FRR 8", `[{"dst":"x","nexthops":[{"gateway":"169.254.0.1","dev":"e1"},{"gateway":"169.254.0.1","dev":"e2"}]}]`, "[::ffff:169.254.0.1%e1 ::ffff:169.254.0.1%e2]", false},
 		{"a route without a gateway", `[{"dst":"198.51.100.1","dev":"lo","scope":"link","flags":[]}]`, "[]", false},
 		{"two routes with one next hop", `[{"dst":"x","gateway":"10.0.1.2","flags":[]},{"dst":"x","gateway":"10.0.1.2","flags":[]}]`, "[10.0.1.2]", false},
 		{"not an address", `[{"gateway":"tor1"}]`, "[]", true},

@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -13,6 +14,7 @@ import (
 type Loss struct {
 	TCP, UDP []uint16     // ports of one of the two ends; both empty: all packets
 	Of       []netip.Addr // only packets from and to these machines; empty: all
+	On       string       // only on this interface; empty: on all
 	OneWay   bool         // only incoming packets are dropped
 	Percent  int          // percentage of these packets that is dropped, at random; 0: all
 }
@@ -27,7 +29,7 @@ const table = "netdev pharos_drill"
 func (l Loss) Script() Script {
 	var b strings.Builder
 	b.WriteString(`set -e
-devices=$(ip -o link show | sed -n 's/^[0-9]*: \([^:@]*\)[:@].*link\/ether.*/\1/p' | paste -sd, -)
+devices=` + cmp.Or(l.On, `$(ip -o link show | sed -n 's/^[0-9]*: \([^:@]*\)[:@].*link\/ether.*/\1/p' | paste -sd, -)`) + `
 nft "table ` + table + ` {
   counter dropped { }
 `)

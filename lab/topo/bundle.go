@@ -50,8 +50,9 @@ type Bundle struct {
 	Variables Variables
 
 	files fs.FS
-	text  string // text of the topology file, with its variables not replaced
-	label string // name of the file in errors
+	text  string            // text of the topology file, with its variables not replaced
+	label string            // name of the file in errors
+	edits *strings.Replacer // for the files that CopyTo writes; may be nil
 
 	clusterFiles map[string]string // by site
 }
@@ -101,6 +102,15 @@ func read(files fs.FS, name, label, text string, variables Variables, value look
 		b.clusterFiles[site] = t.clusterFile(site)
 	}
 	return b, nil
+}
+
+// Edited returns a bundle with replacements in the topology file, and in the files that CopyTo writes.
+func (b *Bundle) Edited(edits *strings.Replacer) (*Bundle, error) {
+	edited, err := read(b.files, b.File, b.label, edits.Replace(b.text), b.Variables, b.Variables.known)
+	if err == nil {
+		edited.edits = edits
+	}
+	return edited, err
 }
 
 // ClusterFile returns the path of the first cluster's configuration, relative to the
@@ -204,6 +214,9 @@ func (b *Bundle) copyFile(dir, name string) error {
 		}
 		if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
 			return err
+		}
+		if b.edits != nil {
+			data = []byte(b.edits.Replace(string(data)))
 		}
 		return os.WriteFile(target, data, 0o644)
 	})

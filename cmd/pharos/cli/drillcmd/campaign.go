@@ -29,6 +29,7 @@ type campaignFlags struct {
 	seed                           uint64
 	steps, reruns                  int
 	sequence, binary, logs, output string
+	topology                       string
 	modes, planes                  []string
 }
 
@@ -55,6 +56,7 @@ the steps and the rules.`,
 	flags.IntVar(&f.steps, "steps", 2*plan.RoundSteps, "number of random steps")
 	flags.StringVar(&f.sequence, "sequence", "", "run these steps instead of random ones, such as upgrade:n1,drain:n1")
 	flags.StringVar(&f.binary, "binary", "", "the pharos that the nodes run (default this one)")
+	flags.StringVar(&f.topology, "topology", "", "run in this topology: fabric (default one router and one segment)")
 	flags.StringSliceVar(&f.modes, "mode", campaignWords(judge.Modes()), "VIP modes to cover")
 	flags.StringSliceVar(&f.planes, "dataplane", campaignWords(judge.Planes()), "data planes to cover")
 	flags.IntVar(&f.reruns, "reruns", 40, "maximum number of runs to shorten a sequence that fails")
@@ -71,7 +73,7 @@ func (f *campaignFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return usage(err)
 	}
-	lab, err := f.lab()
+	lab, err := f.lab(cmd)
 	if err != nil {
 		return usage(err)
 	}
@@ -131,12 +133,25 @@ func (f *campaignFlags) rounds(cmd *cobra.Command) ([]plan.Sequence, error) {
 }
 
 // lab returns the description of the campaign's labs.
-func (f *campaignFlags) lab() (c runner.Config, err error) {
-	c = runner.Config{Name: fmt.Sprint("campaign-", os.Getpid()), Logs: f.logs}
-	if c.Modes, err = campaignChoice("mode", f.modes, judge.Modes()); err != nil {
-		return c, err
+func (f *campaignFlags) lab(cmd *cobra.Command) (c runner.Config, err error) {
+	c = runner.Config{Name: fmt.Sprint("campaign-", os.Getpid()), Topology: f.topology, Logs: f.logs}
+	c.Modes, c.Planes = judge.Modes(), judge.Planes()
+	switch f.topology {
+	case "":
+	case runner.Fabric:
+		c.Modes, c.Planes = []judge.Mode{judge.BGP}, slices.DeleteFunc(c.Planes, func(p judge.Plane) bool { return p == judge.DSR })
+	default:
+		return c, fmt.Errorf("--topology %q: must be %s", f.topology, runner.Fabric)
 	}
-	if c.Planes, err = campaignChoice("dataplane", f.planes, judge.Planes()); err != nil {
+	if cmd.Flags().Changed("mode") {
+		c.Modes, err = campaignChoice("mode", f.modes, c.Modes)
+	}
+	if cmd.Flags().Changed("dataplane") && err == nil {
+		c.Planes, err = campaignChoice("dataplane", f.planes, c.Planes)
+	}
+	if err != nil && f.topology != "" {
+		return c, fmt.Errorf("%w, since the nodes of %s share no segment", err, f.topology)
+	} else if err != nil {
 		return c, err
 	}
 	if f.binary == "" {
@@ -161,7 +176,7 @@ func (f *campaignFlags) lab() (c runner.Config, err error) {
 // commandLine returns the command with the flags that a repetition needs.
 func (f *campaignFlags) commandLine(cmd *cobra.Command) string {
 	line := cmd.CommandPath()
-	for _, flag := range [][2]string{{"binary", f.binary}, {"mode", strings.Join(f.modes, ",")}, {"dataplane", strings.Join(f.planes, ",")}} {
+	for _, flag := range [][2]string{{"topology", f.topology}, {"binary", f.binary}, {"mode", strings.Join(f.modes, ",")}, {"dataplane", strings.Join(f.planes, ",")}} {
 		if cmd.Flags().Changed(flag[0]) {
 			line += " --" + flag[0] + " " + flag[1]
 		}

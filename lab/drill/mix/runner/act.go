@@ -41,8 +41,14 @@ func (s *environment) act(ctx context.Context, o *judge.Observation) error {
 	case plan.Start:
 		return s.lab.Start(ctx, target)
 	case plan.Silence:
+		if s.Topology == Fabric {
+			return s.isolate(ctx, target, true)
+		}
 		return s.plug(ctx, target, "nomaster")
 	case plan.Resume:
+		if s.Topology == Fabric {
+			return s.isolate(ctx, target, false)
+		}
 		return s.plug(ctx, target, "master", "sw1")
 	case plan.Leave:
 		return s.leave(ctx, o)

@@ -38,7 +38,9 @@ func (s *environment) document(state plan.State) []byte {
 		}
 		b.WriteString("}\n")
 	}
-	if slices.Contains(s.Modes, judge.BGP) {
+	if s.Topology == Fabric {
+		b.WriteString(fabricNeighbors)
+	} else if slices.Contains(s.Modes, judge.BGP) {
 		b.WriteString("neighbors:\n  - {name: tor1, address: 10.0.50.1, asn: 65000, local_asn: 65010, nodes: [n1, n2, n3], bfd: {interval: 200ms, multiplier: 5}}\n")
 	}
 	b.WriteString("listeners:\n")

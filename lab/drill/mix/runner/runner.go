@@ -29,10 +29,11 @@ var topology embed.FS
 
 // Config describes the labs of a campaign.
 type Config struct {
-	Name   string        // of the lab
-	Binary string        // absolute path of the pharos that the nodes run
-	Modes  []judge.Mode  // at least one; each gets a VIP
-	Planes []judge.Plane // at least one; each gets a listener on each VIP
+	Name     string        // of the lab
+	Topology string        // Fabric, or empty for the campaign's own
+	Binary   string        // absolute path of the pharos that the nodes run
+	Modes    []judge.Mode  // at least one; each gets a VIP
+	Planes   []judge.Plane // at least one; each gets a listener on each VIP
 	// Logs is a directory that gets the logs of each lab with findings. If empty, none are kept.
 	Logs     string
 	Progress func(string)
@@ -93,15 +94,22 @@ func (c Config) Play(ctx context.Context, q plan.Sequence) (outcome mix.Outcome,
 }
 
 func (c Config) up(ctx context.Context) (*netns.Lab, error) {
-	files, err := fs.Sub(topology, "topology")
-	if err != nil {
-		return nil, err
-	}
-	bundle, err := topo.OpenFS(files, "campaign.clab.yml")
+	bundle, err := c.bundle()
 	if err != nil {
 		return nil, err
 	}
 	return netns.Up(ctx, netns.Config{Name: c.Name, Bundle: bundle, Binary: c.Binary})
+}
+
+func (c Config) bundle() (*topo.Bundle, error) {
+	if c.Topology == Fabric {
+		return openFabric()
+	}
+	files, err := fs.Sub(topology, "topology")
+	if err != nil {
+		return nil, err
+	}
+	return topo.OpenFS(files, "campaign.clab.yml")
 }
 
 func newEnvironment(c Config, lab *netns.Lab) *environment {

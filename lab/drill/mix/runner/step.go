@@ -10,6 +10,7 @@ import (
 	"github.com/pharos-lb/pharos/lab/deploy"
 	"github.com/pharos-lb/pharos/lab/drill/mix/judge"
 	"github.com/pharos-lb/pharos/lab/drill/mix/plan"
+	"github.com/pharos-lb/pharos/lab/topo"
 )
 
 // countLag is how long the counts of "pharos status" may lag behind the clients.
@@ -117,16 +118,26 @@ func (s *environment) routed(ctx context.Context) error {
 	if !slices.Contains(s.Modes, judge.BGP) {
 		return nil
 	}
-	hops, err := deploy.RouterNextHops(ctx, s.lab, "tor1", vip(judge.BGP))
-	if err != nil {
-		return err
-	}
-	var nodes []string
-	for _, hop := range hops {
-		nodes = append(nodes, s.nodeAt(hop))
-	}
-	if slices.Sort(nodes); !slices.Equal(nodes, s.state.Serving()) {
-		return fmt.Errorf("the router sends the VIP to %v instead of %v", nodes, s.state.Serving())
+	for _, router := range s.lab.NodesOf(topo.RoleRouter) {
+		ports := s.lab.PortsOf(router.Name)
+		if !topo.FacesNodes(ports) {
+			continue
+		}
+		hops, err := deploy.RouterNextHops(ctx, s.lab, router.Name, vip(judge.BGP))
+		if err != nil {
+			return err
+		}
+		var nodes []string
+		for _, hop := range hops {
+			if i := slices.IndexFunc(ports, func(p topo.Port) bool { return p.Interface == hop.Zone() }); i >= 0 {
+				nodes = append(nodes, ports[i].Peer.Node)
+			} else {
+				nodes = append(nodes, s.nodeAt(hop))
+			}
+		}
+		if slices.Sort(nodes); !slices.Equal(nodes, s.state.Serving()) {
+			return fmt.Errorf("%s sends the VIP to %v instead of %v", router.Name, nodes, s.state.Serving())
+		}
 	}
 	return nil
 }
