@@ -10,7 +10,7 @@ import (
 // Step judges the connections of a step, and the counts that its commands printed.
 func Step(o Observation) []Finding {
 	broken := report(ConnectionBroken, o.Conns, func(c Conn) string {
-		if c.Fate != Broken || Doomed(o.Step, c) || o.cutByDrain(c) {
+		if c.Fate != Broken || o.Doomed(c) || o.cutByDrain(c) {
 			return ""
 		}
 		return "to " + c.Server + through(c) + " broke"
@@ -25,15 +25,15 @@ func Step(o Observation) []Finding {
 	return slices.Concat(broken, refused, o.drainCounts(), o.idleCount())
 }
 
-// Doomed reports whether a step takes away something that the connection depends on.
-func Doomed(step plan.Step, c Conn) bool {
-	switch step.Kind {
+// Doomed reports whether the step takes away something that the connection depends on.
+func (o Observation) Doomed(c Conn) bool {
+	switch step := o.Step; step.Kind {
 	case plan.ServerDown:
 		return c.Server == step.Target
 	case plan.Silence:
 		return c.Node == step.Target
-	case plan.Kill: // The kernel keeps forwarding by NAT without the process.
-		return c.Node == step.Target && c.Listener.Plane == User
+	case plan.Kill: // The kernel keeps forwarding by NAT without the process, if the servers' replies reach it.
+		return c.Node == step.Target && (c.Listener.Plane == User || o.OwnRoutes)
 	}
 	return false
 }

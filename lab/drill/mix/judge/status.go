@@ -104,7 +104,7 @@ func (o Observation) unseenEnds(subject Subject) int {
 			if c.Fate == Refused {
 				c.Server = o.Step.Target // The reset did not say who sent it.
 			}
-			return subject.has(c) && Doomed(o.Step, c)
+			return subject.has(c) && o.Doomed(c)
 		})
 	case plan.Kill, plan.Silence:
 		return count(slices.Concat(o.JustFinished, o.Conns), func(c Conn) bool { return subject.has(c) && c.Fate == Finished })

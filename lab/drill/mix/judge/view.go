@@ -86,6 +86,8 @@ type Observation struct {
 	JustFinished []Conn
 	Drain        *DrainCounts // nil if the step drained no node
 	Idle         *IdleCounts  // nil if the step drained no server
+	// OwnRoutes means that each node announces its own address, so it is unreachable without its process.
+	OwnRoutes bool
 }
 
 // Rule is a promise that a campaign checks.

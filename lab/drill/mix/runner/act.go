@@ -155,6 +155,9 @@ func (s *environment) plug(ctx context.Context, node string, how ...string) erro
 // reachable reports whether a server's packets reach a peer.
 func (s *environment) reachable(peer netip.AddrPort) bool {
 	node := s.nodeAt(peer.Addr())
+	if node != "" && s.Topology == Fabric {
+		return s.state.Node(node).Life == plan.Running
+	}
 	return node == "" || s.state.Node(node).Life != plan.Silent
 }
 

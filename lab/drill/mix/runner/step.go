@@ -18,7 +18,7 @@ const countLag = 5 * time.Second
 
 // step plays a step, waits until the cluster has settled, and judges what the clients saw.
 func (s *environment) step(ctx context.Context, step plan.Step, next plan.State) []judge.Finding {
-	o := judge.Observation{Step: step, State: next, Before: s.ledger, JustFinished: s.pool.justFinished()}
+	o := judge.Observation{Step: step, State: next, Before: s.ledger, JustFinished: s.pool.justFinished(), OwnRoutes: s.Topology == Fabric}
 	stopArrivals := func() {}
 	if step.Kind != plan.DrainCut { // Without new connections, all three counts of the drain are exact.
 		stopArrivals = s.pool.arrive(ctx)
@@ -29,8 +29,8 @@ func (s *environment) step(ctx context.Context, step plan.Step, next plan.State)
 		trouble = finding(judge.NotSettled, s.settle(ctx))
 	}
 	stopArrivals()
-	if step.Kind == plan.Silence { // These may never get a reset.
-		each(s.pool.where(func(c judge.Conn) bool { return judge.Doomed(step, c) }), (*client).abandon)
+	if step.Kind == plan.Silence || step.Kind == plan.Kill && o.OwnRoutes { // These may never get a reset.
+		each(s.pool.where(o.Doomed), (*client).abandon)
 	}
 	each(s.pool.all(), func(c *client) { c.echo() })
 	if trouble == nil && (step.Kind == plan.ServerDrain || step.Kind == plan.ServerIdle) {
