@@ -103,6 +103,24 @@ type Environment struct {
 	Faults backend.PathErrors
 }
 
+// detour returns the way around the uplinks that have no carrier.
+func (e Environment) detour() (d forward.Detour) {
+	var lost []uint32
+	for _, i := range e.Interfaces {
+		switch {
+		case !slices.Contains(e.Uplinks, i.Name):
+		case i.Carrier:
+			d.Spare = uint32(i.Index)
+		default:
+			lost = append(lost, uint32(i.Index))
+		}
+	}
+	if copy(d.Lost[:], lost) == 0 {
+		return forward.Detour{}
+	}
+	return d
+}
+
 // AbsentNodes returns Environment.Absent.
 func AbsentNodes(self string, voters []store.Voter, live []member.Member) []netip.Addr {
 	var out []netip.Addr
@@ -123,7 +141,7 @@ func AbsentNodes(self string, voters []store.Voter, live []member.Member) []neti
 func ForwardTable(listeners []Forwarded, pools []backend.PoolStatus, self nodefile.Config, s Environment, ending bool) *forward.Table {
 	t := &forward.Table{
 		MaxFlows: self.MaxFlows(), Native: self.ForwardNative, Interfaces: forwardInterfaces(listeners, pools, self, s.Uplinks, s.Interfaces), NoPorts: s.NoPorts,
-		Members: s.Members, SteeringPort: s.SteeringPort, FlowIdle: s.FlowIdle, Unrest: s.Unrest,
+		Members: s.Members, SteeringPort: s.SteeringPort, FlowIdle: s.FlowIdle, Unrest: s.Unrest, Detour: s.detour(),
 	}
 	if s.LastPort > 0 {
 		for _, a := range self.Addresses {

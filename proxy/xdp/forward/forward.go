@@ -93,6 +93,7 @@ type Table struct {
 	// Interfaces are the interfaces on which packets of clients or answers of servers
 	// arrive.
 	Interfaces []string
+	Detour Detour
 	// Native makes the interfaces' drivers forward packets, if they support it (native XDP).
 	// This applies to packets of known flows that leave on the interface on which they
 	// arrived.
@@ -115,6 +116,13 @@ type Table struct {
 	// if the flow belongs to this node.
 	Members      []netip.Addr
 	SteeringPort uint16
+}
+
+// Detour redirects the answers of ModeNAT, which leave by the interface on which the client's packets last arrived.
+// Interfaces are given by their indexes. The zero value redirects nothing.
+type Detour struct {
+	Spare uint32    // takes the answers
+	Lost  [3]uint32 // uplinks without a carrier
 }
 
 // Source is an address with a range of ports for forwarding. No socket of the node may use

@@ -42,6 +42,12 @@ type forwardDatagram struct {
 	Protocol uint32
 }
 
+type forwardDetour struct {
+	_     structs.HostLayout
+	Spare uint32
+	Lost  [3]uint32
+}
+
 type forwardEndpoint struct {
 	_        structs.HostLayout
 	Address  forwardAddress
@@ -206,6 +212,7 @@ const (
 	forwardMapAllUp         = "all_up"
 	forwardMapAway          = "away"
 	forwardMapCells         = "cells"
+	forwardMapDetours       = "detours"
 	forwardMapDoors         = "doors"
 	forwardMapEndpoints     = "endpoints"
 	forwardMapEntrances     = "entrances"
@@ -294,6 +301,7 @@ type forwardMapSpecs struct {
 	AllUp     *ebpf.MapSpec `ebpf:"all_up"`
 	Away      *ebpf.MapSpec `ebpf:"away"`
 	Cells     *ebpf.MapSpec `ebpf:"cells"`
+	Detours   *ebpf.MapSpec `ebpf:"detours"`
 	Doors     *ebpf.MapSpec `ebpf:"doors"`
 	Endpoints *ebpf.MapSpec `ebpf:"endpoints"`
 	Entrances *ebpf.MapSpec `ebpf:"entrances"`
@@ -350,6 +358,7 @@ type forwardMaps struct {
 	AllUp     *ebpf.Map `ebpf:"all_up"`
 	Away      *ebpf.Map `ebpf:"away"`
 	Cells     *ebpf.Map `ebpf:"cells"`
+	Detours   *ebpf.Map `ebpf:"detours"`
 	Doors     *ebpf.Map `ebpf:"doors"`
 	Endpoints *ebpf.Map `ebpf:"endpoints"`
 	Entrances *ebpf.Map `ebpf:"entrances"`
@@ -378,6 +387,7 @@ func (m *forwardMaps) Close() error {
 		m.AllUp,
 		m.Away,
 		m.Cells,
+		m.Detours,
 		m.Doors,
 		m.Endpoints,
 		m.Entrances,

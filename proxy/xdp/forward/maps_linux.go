@@ -191,6 +191,9 @@ func (p *program) setSettings(t Table) error {
 		}
 		p.written = s
 	}
+	if err := p.objects.Detours.Put(uint32(0), t.Detour); err != nil {
+		return fmt.Errorf("write the detour: %w", err)
+	}
 	members := map[forwardAddress]uint32{}
 	for _, a := range t.Members {
 		members[addressOf(a)] = 1

@@ -18,6 +18,7 @@ type runner struct {
 
 	place   attach.Filter // with its own socket
 	changes *attach.Changes
+	routes *attach.Changes
 	load    func() (*program, error)
 	loaded  time.Time // when load was last called
 	unfit   error     // the error of that call
@@ -178,7 +179,7 @@ func (r *runner) write() error {
 	return nil
 }
 
-// wayTo returns the route to a node. It looks up each route at most once a second.
+// wayTo returns the route to a node. It looks up each route once a second, and after a change.
 func (r *runner) wayTo(to netip.Addr) (way, error) {
 	if time.Since(r.looked) >= routeInterval {
 		r.ways, r.looked = map[netip.Addr]way{}, time.Now()
@@ -220,6 +221,10 @@ func (r *runner) tick(want *Table) {
 			r.adopt(want)
 		}
 		return
+	}
+	if r.routes.Any() {
+		// The program sends by one interface, which may be an uplink that has just failed.
+		r.looked = time.Time{}
 	}
 	for _, slot := range r.table.others() {
 		r.probe(r.table.Nodes[slot])

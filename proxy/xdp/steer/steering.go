@@ -182,9 +182,10 @@ const retryLoad = 30 * time.Second
 // Run applies tables until ctx ends. Then it removes the program from the
 // interfaces, unless another process has replaced it there.
 func (s *Steering) Run(ctx context.Context) error {
-	r := &runner{Steering: s, load: load, place: place.Held(), changes: attach.FollowChanges(), echoes: make(chan struct{}, 1)}
+	r := &runner{Steering: s, load: load, place: place.Held(), changes: attach.FollowChanges(), routes: attach.FollowRoutes(), echoes: make(chan struct{}, 1)}
 	defer r.place.Kernel.Close()
 	defer r.changes.Close()
+	defer r.routes.Close()
 	defer r.end()
 	timer := time.NewTimer(clock.UntilNext(probeInterval))
 	defer timer.Stop()

@@ -74,6 +74,15 @@ static __always_inline void note(__u32 ifindex, struct cell *c, struct arrival *
 	c->seen = now;
 	if (!answer && !from_steering(a) && c->ifindex != ifindex) /* where it comes from now */
 		c->ifindex = ifindex;
+	if (answer) { /* A client that only receives would never show the new way. */
+		__u32 first = 0;
+		struct detour *d = bpf_map_lookup_elem(&detours, &first);
+
+		if (d && d->spare && (c->ifindex == d->lost[0] || c->ifindex == d->lost[1] || c->ifindex == d->lost[2])) {
+			c->hop_high = c->hop_low = 0;
+			c->ifindex = d->spare;
+		}
+	}
 }
 
 /* stale says whether a flow is over for this packet: its server is gone, or its client

@@ -164,6 +164,21 @@ struct {
 	__type(value, __u32);
 } entrances SEC(".maps");
 
+/* detour names the uplinks that have lost their link, and one that takes their answers. */
+#define MAX_LOST 3
+
+struct detour {
+	__u32 spare; /* 0: none is needed */
+	__u32 lost[MAX_LOST];
+};
+
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__type(value, struct detour);
+} detours SEC(".maps");
+
 /* doors are the services that endpoints led to of late, by a hash: to ask `endpoints` takes as long
  * as half a packet of a known flow. */
 #define DOOR_BITS 11
