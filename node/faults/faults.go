@@ -95,6 +95,8 @@ func (f Handler) order(o injection.FaultOrder) (injection.Break, error) {
 		return injection.Break{}, fmt.Errorf("drills are not allowed on this node: write \"drills: true\" into %s there, and run \"pharos upgrade\"", filepath.Join(dir, nodefile.FileName))
 	case f.Breaker == nil:
 		return injection.Break{}, errNoBreaker
+	case o.Kind == injection.Leave && f.View().Peering != nil:
+		return injection.Break{}, errors.New("this node announces its own address, so the drill could not reach the cluster while the node is stopped: use node-kill or drain")
 	}
 	b := injection.Break{FaultOrder: o, Node: f.Self.Name, Dir: dir, Drain: f.Self.DrainTimeout}
 	if b.Control, err = nodefile.ParseHostPort(f.Self.Address); err != nil {

@@ -28,8 +28,8 @@ func HostName() (string, error) {
 }
 
 // MainAddress returns the address by which other machines reach this one: the only one on the
-// interfaces with a default route or, without such a route, on all of them. IPv4 comes first. If
-// there are several, the error names them, since only a person can choose.
+// interfaces with a default route or, without such a route, on all of them. Unnumbered interfaces stand for lo.
+// IPv4 comes first. If there are several, the error names them, since only a person can choose.
 func MainAddress() (netip.Addr, error) {
 	addresses, err := link.Addresses()
 	if err != nil {
@@ -41,6 +41,9 @@ func MainAddress() (netip.Addr, error) {
 	}
 	return mainOf(addresses, routes)
 }
+
+// loopbackIndex is that of lo, in every network namespace.
+const loopbackIndex = 1
 
 func mainOf(addresses []netlink.Addr, routes []netlink.Route) (netip.Addr, error) {
 	outside := map[int]bool{} // the interfaces with a default route
@@ -56,6 +59,10 @@ func mainOf(addresses []netlink.Addr, routes []netlink.Route) (netip.Addr, error
 		for _, hop := range r.MultiPath {
 			outside[hop.LinkIndex] = true
 		}
+	}
+	numbered := func(a netlink.Addr) bool { return outside[a.LinkIndex] && a.IP.IsGlobalUnicast() && isStable(a) }
+	if len(outside) > 0 && !slices.ContainsFunc(addresses, numbered) {
+		outside[loopbackIndex] = true
 	}
 	var four, six []string
 	for _, a := range addresses {

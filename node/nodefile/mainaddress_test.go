@@ -40,6 +40,7 @@ func TestTheMainAddressOfAMachine(t *testing.T) {
 		"one towards the default route":    {[]netlink.Addr{loopback, office, bridge}, []netlink.Route{to("172.17.0.0/16", 3), to("0.0.0.0/0", 2)}, "10.0.1.2"},
 		"a route without a destination":    {[]netlink.Addr{office, bridge}, []netlink.Route{{LinkIndex: 2}}, "10.0.1.2"},
 		"a default route with two hops":    {[]netlink.Addr{office, bridge}, []netlink.Route{{MultiPath: []*netlink.NexthopInfo{{LinkIndex: 2}}}}, "10.0.1.2"},
+		"on lo, with unnumbered uplinks":   {[]netlink.Addr{loopback, on(1, "10.0.0.11/32"), linkLocal, storage}, []netlink.Route{to("0.0.0.0/0", 2)}, "10.0.0.11"},
 		"both families":                    {[]netlink.Addr{six, office, linkLocal}, nil, "10.0.1.2"},
 		"IPv6 alone":                       {[]netlink.Addr{loopback, linkLocal, temporary, six}, nil, "2001:db8:1::2"},
 		"none":                             {[]netlink.Addr{loopback, linkLocal}, nil, "no address"},

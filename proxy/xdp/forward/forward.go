@@ -93,7 +93,7 @@ type Table struct {
 	// Interfaces are the interfaces on which packets of clients or answers of servers
 	// arrive.
 	Interfaces []string
-	Detour Detour
+	Detour     Detour
 	// Native makes the interfaces' drivers forward packets, if they support it (native XDP).
 	// This applies to packets of known flows that leave on the interface on which they
 	// arrived.

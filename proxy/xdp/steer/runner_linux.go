@@ -18,7 +18,7 @@ type runner struct {
 
 	place   attach.Filter // with its own socket
 	changes *attach.Changes
-	routes *attach.Changes
+	routes  *attach.Changes
 	load    func() (*program, error)
 	loaded  time.Time // when load was last called
 	unfit   error     // the error of that call
