@@ -136,15 +136,19 @@ func (b *Bootstrap) Trouble() error {
 
 // Await returns when the routes have spread so far that one of the members answers. If ctx ends first, it returns Trouble.
 func (b *Bootstrap) Await(ctx context.Context, members []string) error {
-	answers := func(member string) bool {
-		conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", member)
+	for b != nil && ctx.Err() == nil && (b.Trouble() != nil || !Reaches(ctx, members)) {
+		tasks.Sleep(ctx, 100*time.Millisecond)
+	}
+	return b.Trouble()
+}
+
+// Reaches reports whether packets get to one of the control addresses, and back.
+func Reaches(ctx context.Context, members []string) bool {
+	return slices.ContainsFunc(members, func(member string) bool {
+		conn, err := (&net.Dialer{Timeout: 500 * time.Millisecond}).DialContext(ctx, "tcp", member)
 		if err == nil {
 			_ = conn.Close()
 		}
 		return err == nil || errors.Is(err, syscall.ECONNREFUSED)
-	}
-	for b != nil && ctx.Err() == nil && (b.Trouble() != nil || !slices.ContainsFunc(members, answers)) {
-		tasks.Sleep(ctx, 100*time.Millisecond)
-	}
-	return b.Trouble()
+	})
 }

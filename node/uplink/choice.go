@@ -33,6 +33,9 @@ func (c *choice) using() []config.Neighbor { return replace(c.wanted, c.held) }
 
 // step takes the configured neighbors. carries reports whether the session with one of using has the node's addresses.
 func (c *choice) step(wanted []config.Neighbor, carries func(neighbor string) bool, now time.Time) {
+	if c.began.IsZero() {
+		c.held = c.proven // The process before may have held them, and hands over their sessions in an upgrade.
+	}
 	up := slices.DeleteFunc(announcers(c.using()), func(n config.Neighbor) bool { return !carries(n.Name) })
 	next := announcers(wanted)
 	if !slices.EqualFunc(announcers(c.wanted), next, sameSession) || c.began.IsZero() {

@@ -56,6 +56,9 @@ func readUplinks(cmd *cobra.Command, file, node string) ([]config.Neighbor, erro
 // reach announces a node's own addresses in place of its process, and waits until a member can answer. Stop the result
 // before the node starts.
 func reach(ctx context.Context, self nodefile.Config, neighbors []config.Neighbor, members ...string) (*uplink.Bootstrap, error) {
+	if len(neighbors) == 0 || uplink.Reaches(ctx, members) { // A service that waits for its peers has the sessions.
+		return nil, nil
+	}
 	announced, err := uplink.Start(config.Config{Neighbors: neighbors}, self)
 	if err != nil {
 		return nil, err
