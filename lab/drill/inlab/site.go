@@ -57,7 +57,9 @@ func (l sitesLab) Fault(kind drill.Kind, site string, _ ...string) (fault.Inject
 	case drill.SiteDrain:
 		node := deploy.At(site, l.lab.NodesOf(topo.RoleNode))[0].Name
 		return fault.WithCommands(
-			func(ctx context.Context) *exec.Cmd { return l.Control(ctx, node, "drain", "--site") },
+			func(ctx context.Context) *exec.Cmd {
+				return l.Control(ctx, node, "drain", "--site", "--deadline", l.drain.String())
+			},
 			func(ctx context.Context) *exec.Cmd { return l.Control(ctx, node, "undrain", "--site") }), nil
 	}
 	return nil, fmt.Errorf("%w: %s of site %s", drill.ErrNoFault, kind, site)

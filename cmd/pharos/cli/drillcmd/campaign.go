@@ -56,7 +56,7 @@ the steps and the rules.`,
 	flags.IntVar(&f.steps, "steps", 2*plan.RoundSteps, "number of random steps")
 	flags.StringVar(&f.sequence, "sequence", "", "run these steps instead of random ones, such as upgrade:n1,drain:n1")
 	flags.StringVar(&f.binary, "binary", "", "the pharos that the nodes run (default this one)")
-	flags.StringVar(&f.topology, "topology", "", "run in this topology: fabric (default one router and one segment)")
+	flags.StringVar(&f.topology, "topology", "", "run in this topology: fabric or two-sites (default one router and one segment)")
 	flags.StringSliceVar(&f.modes, "mode", campaignWords(judge.Modes()), "VIP modes to cover")
 	flags.StringSliceVar(&f.planes, "dataplane", campaignWords(judge.Planes()), "data planes to cover")
 	flags.IntVar(&f.reruns, "reruns", 40, "maximum number of runs to shorten a sequence that fails")
@@ -138,10 +138,10 @@ func (f *campaignFlags) lab(cmd *cobra.Command) (c runner.Config, err error) {
 	c.Modes, c.Planes = judge.Modes(), judge.Planes()
 	switch f.topology {
 	case "":
-	case runner.Fabric:
+	case runner.Fabric, runner.TwoSites:
 		c.Modes, c.Planes = []judge.Mode{judge.BGP}, slices.DeleteFunc(c.Planes, func(p judge.Plane) bool { return p == judge.DSR })
 	default:
-		return c, fmt.Errorf("--topology %q: must be %s", f.topology, runner.Fabric)
+		return c, fmt.Errorf("--topology %q: must be %s or %s", f.topology, runner.Fabric, runner.TwoSites)
 	}
 	if cmd.Flags().Changed("mode") {
 		c.Modes, err = campaignChoice("mode", f.modes, c.Modes)

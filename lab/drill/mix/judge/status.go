@@ -24,6 +24,9 @@ func (s Subject) String() string {
 }
 
 func (s Subject) has(c Conn) bool {
+	if c.Server != "" && !slices.Contains(plan.Servers(), c.Server) { // another site counts it
+		return false
+	}
 	return c.Listener.Plane == s.Plane && (c.Listener.Mode == s.Mode || s.Server != "" && c.Server == s.Server)
 }
 

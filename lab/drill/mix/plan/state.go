@@ -42,11 +42,18 @@ type State struct {
 	ExtraListener bool
 }
 
-// Node returns the state of one of Nodes.
-func (s State) Node(name string) Node { return s.nodes[slices.Index(Nodes(), name)] }
+// Node returns the state of a node. One that is not among Nodes belongs to another site, and always serves.
+func (s State) Node(name string) Node { return stateOf(s.nodes, Nodes(), name) }
 
-// Server returns the state of one of Servers.
-func (s State) Server(name string) Server { return s.servers[slices.Index(Servers(), name)] }
+// Server returns the state of a server. One that is not among Servers belongs to another site, and is always usable.
+func (s State) Server(name string) Server { return stateOf(s.servers, Servers(), name) }
+
+func stateOf[T any](states [3]T, names []string, name string) (state T) {
+	if i := slices.Index(names, name); i >= 0 {
+		return states[i]
+	}
+	return state
+}
 
 // Running returns the nodes that run and can be reached, drained or not.
 func (s State) Running() []string {

@@ -41,12 +41,12 @@ func (s *environment) act(ctx context.Context, o *judge.Observation) error {
 	case plan.Start:
 		return s.lab.Start(ctx, target)
 	case plan.Silence:
-		if s.Topology == Fabric {
+		if s.Topology != "" {
 			return s.isolate(ctx, target, true)
 		}
 		return s.plug(ctx, target, "nomaster")
 	case plan.Resume:
-		if s.Topology == Fabric {
+		if s.Topology != "" {
 			return s.isolate(ctx, target, false)
 		}
 		return s.plug(ctx, target, "master", "sw1")
@@ -66,7 +66,7 @@ func (s *environment) act(ctx context.Context, o *judge.Observation) error {
 		// Without --wait, which also waits for the health of a server that may be down.
 		return run(operator, s.serverCommand("ready", target)...)
 	case plan.ApplyWeight, plan.ApplyRemove, plan.ApplyAdd, plan.ApplyListener:
-		return s.pharos(ctx, operator, call{args: []string{"apply", "-f", "-", "--wait"}, input: s.document(o.State)})
+		return s.pharos(ctx, operator, call{args: []string{"apply", "-f", "-", "--wait"}, input: s.document(s.lab.Sites()[0], o.State)})
 	}
 	return fmt.Errorf("unknown step %s", o.Step)
 }

@@ -7,8 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pharos-lb/pharos/lab/deploy"
 	"github.com/pharos-lb/pharos/lab/drill/mix/judge"
 	"github.com/pharos-lb/pharos/lab/drill/mix/plan"
+	"github.com/pharos-lb/pharos/lab/topo"
 )
 
 // harmfulStall is the shortest pause of the machine that may look like a fault. BFD and the
@@ -26,13 +28,16 @@ func vip(m judge.Mode) netip.Addr {
 // port returns the port of a plane's listeners and servers, which DSR and the tunnel cannot change.
 func port(p judge.Plane) uint16 { return 8081 + uint16(slices.Index(judge.Planes(), p)) }
 
-// document returns the cluster's configuration in a state. The first serving node holds the
+// document returns a site's configuration in a state. The first serving node holds the
 // ARP VIP, so that a sequence moves it in the same way each time.
-func (s *environment) document(state plan.State) []byte {
+func (s *environment) document(site string, state plan.State) []byte {
 	var b strings.Builder
 	b.WriteString("vips:\n")
 	for _, m := range s.Modes {
 		fmt.Fprintf(&b, "  - {name: %s, addresses: [%s]", m, vip(m))
+		if site != "" {
+			b.WriteString(", site: active")
+		}
 		if m == judge.ARP {
 			b.WriteString(", mode: arp, arp: {lease: 1s, preempt_delay: 200ms, nodes: [{name: n1, priority: 150}, {name: n2, priority: 125}]}")
 		}
@@ -40,6 +45,8 @@ func (s *environment) document(state plan.State) []byte {
 	}
 	if s.Topology == Fabric {
 		b.WriteString(fabricNeighbors)
+	} else if site != "" {
+		b.WriteString(s.siteNeighbors(site))
 	} else if slices.Contains(s.Modes, judge.BGP) {
 		b.WriteString("neighbors:\n  - {name: tor1, address: 10.0.50.1, asn: 65000, local_asn: 65010, nodes: [n1, n2, n3], bfd: {interval: 200ms, multiplier: 5}}\n")
 	}
@@ -57,8 +64,8 @@ func (s *environment) document(state plan.State) []byte {
 	b.WriteString("pools:\n")
 	for _, p := range s.Planes {
 		fmt.Fprintf(&b, "  - name: %s\n    health_check: {interval: 400ms, timeout: 2s, fall: 2, rise: 1}\n    servers:\n", p)
-		for _, name := range plan.Servers() {
-			weight := 1
+		for _, server := range deploy.At(site, s.lab.NodesOf(topo.RoleBackend)) {
+			name, weight := server.Name, 1
 			if state.Server(name).Heavy {
 				weight = 3
 			}

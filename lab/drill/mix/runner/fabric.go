@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/lab/drill/mix/judge"
-	"github.com/pharos-lb/pharos/lab/drill/mix/plan"
 	"github.com/pharos-lb/pharos/lab/fault"
 	"github.com/pharos-lb/pharos/lab/topo"
 )
@@ -22,16 +21,27 @@ neighbors:
   - {name: uplink2, interface: eth2, asn: external, bfd: {interval: 200ms, multiplier: 5}}
 `
 
-// openFabric returns the built-in topology, with the campaign's BFD timers, and with servers that accept tunneled packets.
-func openFabric() (*topo.Bundle, error) {
-	bundle, err := topo.Open(Fabric)
+// openBuiltIn returns a built-in topology, with the campaign's BFD timers, and with servers that accept tunneled packets.
+func openBuiltIn(name string) (*topo.Bundle, error) {
+	bundle, err := topo.Open(name)
 	if err != nil {
 		return nil, err
 	}
-	edits := []string{"-interval 50\n", "-interval 200\n", "detect-multiplier 3\n", "detect-multiplier 5\n"}
-	for _, name := range plan.Servers() {
-		edits = append(edits, "lab backend --listen :8080 --tcp :8081 --name "+name+"\n      exec:\n",
-			fmt.Sprintf("decap --from 10.0.0.11,10.0.0.12,10.0.0.13 --vip %s\n      exec:\n        - ip addr add %[1]s/32 dev lo\n", vip(judge.BGP)))
+	edits := []string{
+		"-interval 50\n", "-interval 200\n", "detect-multiplier 3\n", "detect-multiplier 5\n",
+		`, "2001:db8:100::1"]`, "]", // the deployment must not wait for this VIP
+	}
+	nodes := map[string][]string{} // their addresses, by site
+	for _, n := range bundle.Topology.Nodes {
+		if n.Role == topo.RoleNode {
+			nodes[n.Site()] = append(nodes[n.Site()], n.Addresses()[0].String())
+		}
+	}
+	for _, n := range bundle.Topology.Nodes {
+		if n.Role == topo.RoleBackend {
+			edits = append(edits, strings.Join(n.Cmd, " ")+"\n      exec:\n",
+				fmt.Sprintf("decap --from %s --vip %s\n      exec:\n        - ip addr add %[2]s/32 dev lo\n", strings.Join(nodes[n.Site()], ","), vip(judge.BGP)))
+		}
 	}
 	return bundle.Edited(strings.NewReplacer(edits...))
 }

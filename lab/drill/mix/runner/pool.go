@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	heldPerListener = 16 // so many that each of three nodes and servers almost always has one
+	heldPerListener = 16 // for each site: so many that each of three nodes and servers almost always has one
 	// veterans is the number of a listener's oldest connections that their clients never close.
 	veterans = 6
 	// freshPerStep is the least number of connections that a listener gets after each step.
@@ -24,6 +24,7 @@ const (
 // clientPool is all clients of a lab.
 type clientPool struct {
 	listeners []judge.Listener
+	held      int // connections of each listener
 	dial      func(context.Context, judge.Listener) *client
 	talking   sync.WaitGroup
 
@@ -74,7 +75,7 @@ func (w *clientPool) replenish(ctx context.Context) []*client {
 	var wg sync.WaitGroup
 	for _, l := range w.listeners {
 		wg.Go(func() {
-			for range max(freshPerStep, heldPerListener-len(w.openTo(l))) {
+			for range max(freshPerStep, w.held-len(w.openTo(l))) {
 				if w.open(ctx, l).view().Fate == judge.Refused {
 					return
 				}
@@ -100,7 +101,7 @@ func (w *clientPool) surplus() []*client {
 		for _, c := range open {
 			sharing[path(c)]++
 		}
-		for len(open) > heldPerListener {
+		for len(open) > w.held {
 			c := slices.MaxFunc(open[veterans:], func(a, b *client) int { return sharing[path(a)] - sharing[path(b)] })
 			sharing[path(c)]--
 			leaving, open = append(leaving, c), slices.DeleteFunc(open, func(d *client) bool { return d == c })

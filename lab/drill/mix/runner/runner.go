@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,7 +31,7 @@ var topology embed.FS
 // Config describes the labs of a campaign.
 type Config struct {
 	Name     string        // of the lab
-	Topology string        // Fabric, or empty for the campaign's own
+	Topology string        // Fabric, TwoSites, or empty for the campaign's own
 	Binary   string        // absolute path of the pharos that the nodes run
 	Modes    []judge.Mode  // at least one; each gets a VIP
 	Planes   []judge.Plane // at least one; each gets a listener on each VIP
@@ -102,8 +103,8 @@ func (c Config) up(ctx context.Context) (*netns.Lab, error) {
 }
 
 func (c Config) bundle() (*topo.Bundle, error) {
-	if c.Topology == Fabric {
-		return openFabric()
+	if c.Topology != "" {
+		return openBuiltIn(c.Topology)
 	}
 	files, err := fs.Sub(topology, "topology")
 	if err != nil {
@@ -115,24 +116,26 @@ func (c Config) bundle() (*topo.Bundle, error) {
 func newEnvironment(c Config, lab *netns.Lab) *environment {
 	s := &environment{Config: c, lab: lab, addresses: map[string]netip.Addr{}, servers: map[string]*server{}}
 	for _, n := range lab.Nodes() {
-		if len(n.Addresses) > 0 {
-			s.addresses[n.Name] = n.Addresses[0]
+		if i := slices.IndexFunc(n.Addresses, func(a netip.Addr) bool { return a != vip(judge.BGP) }); i >= 0 {
+			s.addresses[n.Name] = n.Addresses[i]
 		}
 	}
-	for _, name := range plan.Servers() {
-		s.servers[name] = &server{name: name, lab: lab, planes: c.Planes, conns: map[*net.TCPConn]ends{}}
+	for _, n := range lab.NodesOf(topo.RoleBackend) {
+		s.servers[n.Name] = &server{name: n.Name, lab: lab, planes: c.Planes, conns: map[*net.TCPConn]ends{}}
 	}
-	s.pool = &clientPool{listeners: c.listeners(), dial: s.dial, opened: map[judge.Listener]int{}}
+	s.pool = &clientPool{listeners: c.listeners(), held: heldPerListener * len(lab.Sites()), dial: s.dial, opened: map[judge.Listener]int{}}
 	return s
 }
 
 // configured is a lab with the campaign's configuration.
 type configured struct {
 	*netns.Lab
-	document []byte
+	s *environment
 }
 
-func (c configured) ClusterConfig(string) ([]byte, error) { return c.document, nil }
+func (c configured) ClusterConfig(site string) ([]byte, error) {
+	return c.s.document(site, c.s.state), nil
+}
 
 // start deploys the cluster, and opens the first connections.
 func (s *environment) start(ctx context.Context) error {
@@ -141,7 +144,7 @@ func (s *environment) start(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := deploy.Cluster(ctx, configured{s.lab, s.document(s.state)}, nil); err != nil {
+	if err := deploy.Cluster(ctx, configured{s.lab, s}, nil); err != nil {
 		return err
 	}
 	if err := s.settle(ctx); err != nil {
@@ -188,9 +191,9 @@ func (c Config) listeners() []judge.Listener {
 
 // nodeAt returns the node with this address, or "".
 func (s *environment) nodeAt(address netip.Addr) string {
-	for _, node := range plan.Nodes() {
-		if s.addresses[node] == address {
-			return node
+	for _, n := range s.lab.NodesOf(topo.RoleNode) {
+		if s.addresses[n.Name] == address {
+			return n.Name
 		}
 	}
 	return ""

@@ -120,7 +120,12 @@ func (s *environment) routed(ctx context.Context) error {
 	}
 	for _, router := range s.lab.NodesOf(topo.RoleRouter) {
 		ports := s.lab.PortsOf(router.Name)
-		if !topo.FacesNodes(ports) {
+		if s.Topology == TwoSites && router.Site == "" {
+			if err := s.allSitesRouted(ctx, router); err != nil {
+				return err
+			}
+		}
+		if !topo.FacesNodes(ports) || router.Site != s.lab.Sites()[0] {
 			continue
 		}
 		hops, err := deploy.RouterNextHops(ctx, s.lab, router.Name, vip(judge.BGP))
