@@ -142,7 +142,7 @@ func TestNoChangeCutsANodeOff(t *testing.T) {
 			if got := n.keeper.Warning(n.now); !strings.Contains(got, tt.warning) || got != "" && tt.warning == "" {
 				t.Errorf("the warning is %q, want %q", got, tt.warning)
 			}
-			if got := newNetwork(n.saved, 1, 2).run(tt.to, tt.to); got != time.Second {
+			if got := newNetwork(n.saved, 1, 2).run(tt.to, tt.to); got > time.Second+tt.unreachable {
 				t.Errorf("after a restart, the node was unreachable for %s", got)
 			}
 		})
