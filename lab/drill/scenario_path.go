@@ -21,7 +21,7 @@ Judged: no established connection breaks, not even on that node, and the other r
 The longest gap is at most 250 ms, and no new connection fails while the link recovers.`,
 		Kind: UplinkDown, Inject: "link down", Revert: "link up", Holds: 60,
 		Demands: func(Plan) []oracle.Demand { return []oracle.Demand{oracle.Unbroken{}, oracle.KeptByOthers{}} },
-		Limits:  limitsOfALostPath(),
+		Limits:  oracle.Limits{MaxGap: new(lostPathGap), MaxReturnFailed: new(0)},
 	}
 }
 
@@ -36,7 +36,7 @@ routes. The drill holds 60 connections unless you set --held. It runs only in a 
 routers, such as fabric or dual-router.
 
 Judged: no established connection breaks, and the other router keeps every next hop. The longest gap is at most
-250 ms, and no new connection fails while the router recovers.`,
+250 ms, and no new connection fails after the links are back.`,
 		Kind: LeafDown, Picks: true, Inject: "leaf down", Revert: "leaf up", Stays: true, Holds: 60,
 		Plan: func(ctx context.Context, env Environment, kind Kind, node string, o Options) (Plan, error) {
 			cabled, ok := env.(Cabled)
@@ -46,11 +46,9 @@ Judged: no established connection breaks, and the other router keeps every next 
 			return besides(cabled.LastLeaf())(ctx, env, kind, node, o)
 		},
 		Demands: func(Plan) []oracle.Demand { return []oracle.Demand{oracle.Unbroken{}, oracle.WholeWithin{}} },
-		Limits:  limitsOfALostPath(),
+		Limits:  oracle.Limits{MaxGap: new(lostPathGap)},
 	}
 }
 
-// limitsOfALostPath allows for a leaf and a spine that converge one after the other.
-func limitsOfALostPath() oracle.Limits {
-	return oracle.Limits{MaxGap: new(2*converges + 50*time.Millisecond), MaxReturnFailed: new(0), MaxCut: new(0)}
-}
+// lostPathGap allows for a leaf and a spine that converge one after the other.
+const lostPathGap = 2*converges + 50*time.Millisecond

@@ -256,7 +256,9 @@ func longestPause(r result) (pause time.Duration) {
 // away after the run before. A drill then ends at once, three times within a second, or takes the node's return for a change.
 func (s *testbed) awaitWhole() {
 	s.t.Helper()
-	if s.lab != nil && len(s.lab.NodesOf(topo.RoleRouter)) > 0 {
+	if s.lab != nil && len(s.lab.PortsOf("leaf1")) > 0 {
+		s.awaitWholeFabric()
+	} else if s.lab != nil && len(s.lab.NodesOf(topo.RoleRouter)) > 0 {
 		s.awaitNextHops(hop1, hop2, hop3)
 	}
 }

@@ -39,6 +39,12 @@ func TestTwoRouters(t *testing.T) {
 		s.t = t
 		s.losesRouter("tor1", "2001:db8:100::1")
 	})
+	t.Run("an uplink goes down", func(t *testing.T) {
+		if r := s.conclusive(t, s.binary, "drill", "run", "uplink-loss", "--lab", s.name, "--max-gap", "1s", "--max-late", "900ms", "--interval", "5ms",
+			"--before", "500ms", "--settle", "500ms", "--after", "100ms"); r.code != 0 || !strings.Contains(r.stdout, "held by n2") {
+			t.Errorf("exit code %d\n%s%s", r.code, r.stdout, r.stderr)
+		}
+	})
 	t.Run("a node dies", func(t *testing.T) {
 		r := s.conclusive(t, s.binary, "drill", "run", "node-kill", "--lab", s.name, "--max-gap", "1s", "--max-late", "900ms", "--interval", "5ms")
 		if r.code != 0 || !strings.Contains(r.stdout, "tor1: next hops n1 n3") || !strings.Contains(r.stdout, "tor2: next hops n1 n3") {
