@@ -175,3 +175,12 @@ func TestOnlyADirectConnectionWhoseEndWasUnseenMayStillCount(t *testing.T) {
 	_, findings = Status(later, nil, counting(Tunnel, 1, 1))
 	expect(t, "counted twice", findings, StatusCount)
 }
+
+func TestNoStepExcusesAConnectionOfAnotherSite(t *testing.T) {
+	west := Conn{Listener: Listener{BGP, User}, Server: "b4", Node: "n4", Fate: Broken}
+	for _, step := range []string{"kill:n1", "silence:n1", "server-down:b1", "drain-cut:n1"} {
+		if found := Step(after(t, step, west)); len(found) != 1 || found[0].Rule != ConnectionBroken {
+			t.Errorf("%s: %v", step, found)
+		}
+	}
+}

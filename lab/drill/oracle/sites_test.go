@@ -1,0 +1,45 @@
+package oracle
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pharos-lb/pharos/lab/traffic/record"
+)
+
+func TestAGapIsJudgedBeyondTheRoutersConvergence(t *testing.T) {
+	for _, tc := range []struct {
+		name           string
+		injection, gap int64
+		converged      string
+		passes         bool
+	}{
+		{"within the limit", ms, 370 * ms, "79ms", true},
+		{"beyond it", ms, 390 * ms, "79ms", false},
+		{"a slow injection does not raise the limit", 60 * ms, 370 * ms, "20ms", false},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			h := good()
+			h.Steps[0].Done, h.Demands = at(killAt+tc.injection), []Demand{BeyondRouter{Limit: 300 * time.Millisecond}}
+			fail(&h, killAt, killAt+tc.gap, 1, record.Refused, record.Connecting)
+			if v := Judge(h, Limits{}); v.Passed() != tc.passes || len(v.Checks) != 1 || !strings.Contains(v.Checks[0].What, "took "+tc.converged) {
+				t.Errorf("invalid %v, broken %v, checks %v", v.Invalid, v.Broken, v.Checks)
+			}
+		})
+	}
+}
+
+func TestTheFaultOfANodeMustNotMoveASite(t *testing.T) {
+	both, one := NextHops{At: at(0), Nodes: []string{"east", "west"}}, NextHops{At: at(dropAt), Nodes: []string{"west"}}
+	h := good()
+	h.Others = []Record{{Name: "core", Changes: []NextHops{both}, Apart: true, Steady: true}}
+	if v := Judge(h, Limits{}); !v.Passed() {
+		t.Errorf("with a steady core: invalid %v, broken %v", v.Invalid, v.Broken)
+	}
+	h.Others[0].Changes = []NextHops{both, one}
+	if v := Judge(h, Limits{}); !slices.Equal(codes(v.Broken), []Code{HopsChanged}) {
+		t.Errorf("with a core that drops a site: broken %v", v.Broken)
+	}
+}
