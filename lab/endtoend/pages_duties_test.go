@@ -28,6 +28,7 @@ var duties = []duty{
 	{"TestTheManualsLabs", "arp", "pharos explain vip office"},
 	{"TestTheManualsLabs", "contributing", "pharos-bench proxy "},
 	{"TestTheManualsLabs", "drills", "bin/pharos "},
+	{"TestTwoSites", "drills", "pharos drill run site-"},
 	{"TestTheManualsLabs", "labs", ""},
 	{"TestTheManualsLabs", "routers", "bin/pharos "},
 	{"TestTheManualsLabs", "upgrade", "bin/pharos "},
