@@ -15,9 +15,15 @@ import (
 // A pool without fail-open gets another server, which answers its first check late.
 // Until then, the server before it serves.
 func TestTheServersBeforeServeUntilTheNewOnesAreChecked(t *testing.T) {
+	west := webServer(t, named("west"))
 	for what, move := range map[string]func(*Config){
 		"the pool gets another server":   func(*Config) {},
 		"the listener gets another pool": func(c *Config) { c.Pools[0].Name, c.Listeners[0].Pool = "green", "green" },
+		"only another zone has a usable server": func(c *Config) {
+			p := &c.Pools[0]
+			p.Zone, p.Servers[0].Zone = "east", "east"
+			p.Servers = append(p.Servers, backend.Server{Name: "w", Address: west, Weight: 1, Zone: "west", Unchecked: true})
+		},
 	} {
 		t.Run(what, func(t *testing.T) {
 			asked, answer := make(chan struct{}, 10), make(chan struct{})

@@ -163,7 +163,7 @@ type DNSServers struct {
 // server returns the server that stands for all that are found.
 func (d DNSServers) server() Server {
 	schema.FillInAll(&d)
-	return Server{Name: d.Name, Address: d.DNS, Weight: d.Weight, Backup: d.Backup, Unchecked: d.Unchecked, MaxRequests: d.MaxRequests, Connection: d.Connection}
+	return Server{Name: d.Name, Address: d.DNS, Weight: d.Weight, Backup: d.Backup, Zone: d.Zone, Unchecked: d.Unchecked, MaxRequests: d.MaxRequests, Connection: d.Connection}
 }
 
 // MostFound returns the maximum number of discovered addresses that are used for one of AllServers. 0 means no limit.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"iter"
 	"net/netip"
 	"slices"
@@ -21,7 +22,7 @@ type Server struct {
 	Address     Endpoint `json:"address" required:"true" format:"server_address"`
 	Weight      *int     `json:"weight" default:"1" filled:"true" range:"0..256"` // the server's share of the traffic, relative to the other servers; with 0, it gets no new requests
 	Backup      bool     `json:"backup"`                                          // makes it a backup server, which is used only when no primary is available; see all_backups
-	Zone        string   `json:"zone" format:"name"`                              // where the server is; a node of another zone uses it only if too few servers of its own are healthy; default: it counts as in every zone
+	Zone        string   `json:"zone" format:"name"`                              // where the server is; a node of another zone uses it only if less than half of the weight of its own is available, or its own refuse or are full; hash algorithms, active_passive, dsr and tunnel ignore it; default: it counts as in every zone
 	Unchecked   bool     `json:"unchecked"`                                       // excludes the server from the pool's health check, so it counts as healthy; use it for a backup that only shows an error page
 	MaxRequests int      `json:"max_requests" range:"0..10000000"`                // the limit of concurrent requests to this server; it overrides the pool's max_requests_per_server unless it is 0
 	// CheckPort is the port for this server's health check, instead of health_check.port: for example, with several
@@ -228,4 +229,52 @@ func (p Pool) checkDatagrams(c *Checker, path string, users []*Listener) {
 			c.Add(diag.Element(path+".servers", i)+".address", "is a unix socket, which listener %s cannot use, since it is udp", diag.Quote(users[udp].Name))
 		}
 	}
+}
+
+// ZonedPools yields each pool whose servers have zones, with the reason why the nodes must ignore them, or "".
+func (c Config) ZonedPools() iter.Seq2[*Pool, string] {
+	return func(yield func(*Pool, string) bool) {
+		var inKernel map[string][]*Listener // by pool
+		for i := range c.Pools {
+			p := &c.Pools[i]
+			if !slices.ContainsFunc(p.Servers, func(s Server) bool { return s.Zone != "" }) &&
+				!slices.ContainsFunc(p.ServersByDNS, func(d DNSServers) bool { return d.Zone != "" }) {
+				continue
+			}
+			if inKernel == nil {
+				inKernel = c.kernelListeners()
+			}
+			if !yield(p, p.ignoresZones(inKernel[p.Name])) {
+				return
+			}
+		}
+	}
+}
+
+// kernelListeners returns the listeners that the kernel forwards, by pool.
+func (c Config) kernelListeners() map[string][]*Listener {
+	all, index := map[string][]*Listener{}, c.Index()
+	for i := range c.Listeners {
+		if l := &c.Listeners[i]; l.InKernel() && len(index.Unforwardable(l.Name)) == 0 {
+			all[l.Pool] = append(all[l.Pool], l)
+		}
+	}
+	return all
+}
+
+func (p *Pool) ignoresZones(inKernel []*Listener) (why string) {
+	if p.Balance == BalanceActivePassive || strings.HasSuffix(string(p.Balance), "_hash") {
+		return fmt.Sprintf("with balance %s, all nodes must choose the same server", p.Balance)
+	}
+	for _, l := range inKernel {
+		switch {
+		case l.Forward.Mode == ForwardDSR || l.Forward.Mode == ForwardTunnel:
+			return fmt.Sprintf("listener %s has forward mode %s, in which all nodes must choose the same server", l.Name, l.Forward.Mode)
+		case p.HealthCheck == nil:
+			return fmt.Sprintf("the kernel forwards listener %s, and cannot leave a dead zone without a health_check", l.Name)
+		case p.MaxRequestsPerServer > 0 || slices.ContainsFunc(p.AllServers(), func(s Server) bool { return s.MaxRequests > 0 }):
+			return fmt.Sprintf("the kernel forwards listener %s, and cannot spill to another zone when servers reach their request limit", l.Name)
+		}
+	}
+	return ""
 }

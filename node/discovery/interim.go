@@ -29,6 +29,7 @@ type interimServer struct {
 	Host         string         `json:"host,omitempty"`
 	Weight       int            `json:"weight"`
 	Backup       bool           `json:"backup,omitempty"`
+	Zone         string         `json:"zone,omitempty"`
 	Unchecked    bool           `json:"unchecked,omitempty"`
 	CheckPort    uint16         `json:"check_port,omitempty"`
 	CheckAddress netip.Addr     `json:"check_address,omitzero"`

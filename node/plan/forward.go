@@ -167,6 +167,10 @@ func ForwardTable(listeners []Forwarded, pools []backend.PoolStatus, self nodefi
 			if len(s.Members) > 0 {
 				service.Entrance = l.entrance(a, self, s.Interfaces)
 			}
+			servers := servers
+			if !slices.ContainsFunc(servers, func(s forward.Server) bool { return s.State == forward.Serving && s.Address.Addr().Is4() == a.Is4() }) {
+				servers = l.servers(acrossZones(pools[i]), ending) // Only other zones may have servers of this address family.
+			}
 			for _, server := range servers {
 				if service.Mode == forward.ModeDSR && server.State == forward.Serving && slices.Contains(s.Absent, server.Address.Addr()) {
 					server.State = forward.Draining
@@ -225,6 +229,17 @@ func (l Forwarded) servers(p backend.PoolStatus, ending bool) []forward.Server {
 		return oneForEachAddress(out)
 	}
 	return out
+}
+
+// acrossZones returns a pool in which the usable servers of other zones get new flows too.
+func acrossZones(p backend.PoolStatus) backend.PoolStatus {
+	p.Servers = slices.Clone(p.Servers)
+	for i := range p.Servers {
+		if s := &p.Servers[i]; s.ZoneUse != "" {
+			s.EffectiveWeight = float64(s.Weight)
+		}
+	}
+	return p
 }
 
 // oneForEachAddress joins the servers with the same address, for which the kernel has only one entry.

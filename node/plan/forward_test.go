@@ -255,3 +255,26 @@ func TestServicesAtOneAddressAreOneServerOfTheKernel(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestTheKernelCrossesZonesOnlyForAFamilyThatItsOwnLacks(t *testing.T) {
+	c := nodetest.Parse(t, `
+vips: [{name: web, addresses: [198.51.100.1, "2001:db8::1"]}]
+listeners: [{name: l, vip: web, port: 80, protocol: tcp, pool: p, dataplane: kernel}]
+pools: [{name: p, servers: [{name: a, address: "10.0.0.1:80"}, {name: b, address: "10.0.0.2:80"}, {name: c, address: "[2001:db8:1::1]:80"}]}]
+`)
+	pools := nodetest.HealthyPools(ProxyConfig(c))
+	for _, i := range []int{1, 2} {
+		pools[0].Servers[i].EffectiveWeight, pools[0].Servers[i].ZoneUse = 0, "reserve"
+	}
+	var serving []string
+	for _, service := range ForwardTable(ForwardedOf(c), pools, nodefile.Config{Name: "n1"}, Environment{}, false).Services {
+		for _, s := range service.Servers {
+			if s.State == forward.Serving {
+				serving = append(serving, s.Name)
+			}
+		}
+	}
+	if !slices.Equal(serving, []string{"a", "c"}) {
+		t.Errorf("new flows go to %v, want a and c", serving)
+	}
+}

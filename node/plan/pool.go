@@ -55,7 +55,7 @@ func proxyPool(p config.Pool) backend.Config {
 	out.Servers = slices.Grow(out.Servers, len(servers))
 	for _, s := range servers {
 		server := backend.Server{
-			Name: s.Name, Address: s.Address.AddrPort(), Weight: *s.Weight, Backup: s.Backup, MaxInFlight: s.MaxRequests,
+			Name: s.Name, Address: s.Address.AddrPort(), Weight: *s.Weight, Backup: s.Backup, Zone: s.Zone, MaxInFlight: s.MaxRequests,
 			Unchecked: s.Unchecked, CheckPort: s.CheckPort, CheckAddress: s.CheckAddress, AgentPort: s.AgentPort,
 		}
 		if own := s.Connection; own != nil {
@@ -96,6 +96,26 @@ func HeedRefusals(pc proxy.Config, c config.Config) proxy.Config {
 	for i := range pc.Pools {
 		p := &pc.Pools[i]
 		p.HeedsRefusals = relayed[p.Name] && c.Pools[i].FailOpen == nil && p.Check != nil && p.Check.Kind != check.KindTCP
+	}
+	return pc
+}
+
+// PreferZone gives a node's zone to the pools that can prefer its servers. pc is the translation of c, and does not
+// change. This step follows each translation, since a pool that is itself unchanged depends here on nodes and listeners.
+func PreferZone(pc proxy.Config, c config.Config, node string) proxy.Config {
+	zone := c.Node(node).Zone
+	if zone == "" {
+		return pc
+	}
+	prefers := map[string]bool{}
+	for p, ignored := range c.ZonedPools() {
+		prefers[p.Name] = ignored == ""
+	}
+	pc.Pools = slices.Clone(pc.Pools)
+	for i := range pc.Pools {
+		if p := &pc.Pools[i]; prefers[p.Name] {
+			p.Zone = zone
+		}
 	}
 	return pc
 }

@@ -44,3 +44,21 @@ pools:
 		t.Errorf("the slow starts take %s and %s, want 0s and 5m", a, b)
 	}
 }
+
+func TestOnlyPoolsThatCanPreferAZoneGetIt(t *testing.T) {
+	c := nodetest.Parse(t, `
+nodes: [{name: n1, zone: east}]
+pools:
+  - {name: zoned, servers_by_dns: [{name: a, dns: "app.internal:80", zone: west}]}
+  - {name: hashed, balance: uri_hash, servers: [{name: a, address: "10.0.0.1:80", zone: west}]}
+  - {name: plain, servers: [{name: a, address: "10.0.0.1:80"}]}
+`)
+	shared := ProxyConfig(c)
+	got := PreferZone(shared, c, "n1").Pools
+	if got[0].Zone != "east" || got[0].Servers[0].Zone != "west" || got[1].Zone != "" || got[2].Zone != "" {
+		t.Errorf("got %+v", got)
+	}
+	if shared.Pools[0].Zone != "" {
+		t.Error("the remembered translation was changed")
+	}
+}

@@ -158,7 +158,8 @@ func (r *Reconciler) proxyConfig(desired fsm.Desired) (proxy.Config, error) {
 	if r.drained {
 		pc.Listeners = nil
 	}
-	pc = r.names.Locate(plan.HeedRefusals(pc, desired.Snapshot.Config), desired, r.running)
+	pc = plan.PreferZone(plan.HeedRefusals(pc, desired.Snapshot.Config), desired.Snapshot.Config, r.self.Name)
+	pc = r.names.Locate(pc, desired, r.running)
 	return leaveOutIPv6(r.kernel.leaveToKernel(pc, desired.Snapshot.Config), r.lacksIPv6), nil
 }
 

@@ -110,6 +110,7 @@ func describePool(p backend.PoolStatus) *pharosv1.PoolStatus {
 			Failures: int32(s.Failures), LastCheck: stamp(s.LastCheck), LastReason: s.LastReason,
 			InFlight: int64(s.InFlight), Connections: s.Connections,
 			Id: s.ID, State: s.State, Created: stamp(s.Created), EffectiveWeight: s.EffectiveWeight, EjectedUntil: stamp(s.EjectedUntil),
+			Zone: s.Zone, ZoneUse: string(s.ZoneUse),
 		})
 	}
 	return out

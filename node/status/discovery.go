@@ -49,7 +49,7 @@ func byName(p config.Pool, addresses []*pharosv1.ServerStatus, operated map[stri
 			continue
 		}
 		one := together(at[s.Name])
-		one.Name, one.Address, one.Backup = s.Name, string(s.Address), s.Backup
+		one.Name, one.Address, one.Backup, one.Zone = s.Name, string(s.Address), s.Backup, s.Zone
 		if questions[0].Type == resolve.Service { // Its addresses have weights of another scale.
 			var sum int32
 			for _, a := range at[s.Name] {
@@ -86,6 +86,7 @@ func together(addresses []*pharosv1.ServerStatus) *pharosv1.ServerStatus {
 		}
 		one.Id, one.Created, one.Weight = a.Id, a.Created, a.Weight
 		one.Healthy, one.Active = one.Healthy || a.Healthy, one.Active || a.Active
+		one.ZoneUse = cmp.Or(one.ZoneUse, a.ZoneUse)
 		one.EffectiveWeight += a.EffectiveWeight
 		one.InFlight += a.InFlight
 		one.Connections += a.Connections

@@ -37,6 +37,8 @@ type Config struct {
 	HeedsRefusals bool
 	// AllBackups spreads the work over all usable backups. Otherwise, the first one gets all of it.
 	AllBackups bool
+	// Zone is the node's zone, whose servers it prefers. If it is empty, the node uses all servers alike.
+	Zone string
 	// Lingers lets UDP flows stay with a removed server for as long as it answers them.
 	Lingers bool
 	// Impatient limits how long an update waits for the first checks of new servers. It is for pools that change too often,
@@ -73,6 +75,7 @@ type Server struct {
 	Host         string // the host name that has this address; TLS and HTTP checks name it if nothing else is configured. Empty: the address
 	Weight       int    // 0 to 65,535; a server with weight 0 gets no new requests
 	Backup       bool
+	Zone         string     // empty: it is in all zones
 	Unchecked    bool       // the pool's check leaves it out, and it counts as healthy
 	CheckPort    uint16     // overrides the port of the pool's check, unless it is 0
 	CheckAddress netip.Addr // overrides the address of the pool's check, unless it is zero

@@ -36,6 +36,7 @@ func (u *Updater) CheckNewServers(ctx context.Context, next *Update, needs map[s
 	defer cancel()
 	found, lacking := map[string]map[string]pool.FirstCheck{}, map[string]int{}
 	next.first = found
+	abroad := map[string]string{} // The zone of each pool that would leave it without a newcomer.
 	note := func(r firstResult) {
 		if r.Drains {
 			return // Only a regular check can begin a drain, and the server must get no work until then.
@@ -45,20 +46,28 @@ func (u *Updater) CheckNewServers(ctx context.Context, next *Update, needs map[s
 			if lacking[r.pool]--; lacking[r.pool] <= 0 {
 				delete(lacking, r.pool)
 			}
+			if !pool.IsRemote(abroad[r.pool], r.server.Zone) {
+				delete(abroad, r.pool)
+			}
 		}
 	}
 	results, awaited := make(chan firstResult), 0
 	for _, c := range next.changed {
 		served := u.predecessor(&c)
 		least := max(leastWorking(c, served), needs[c.Name])
-		if c.Check == nil || least == 0 {
+		if c.Check == nil || least == 0 && c.Zone == "" {
 			continue
 		}
-		newcomers, working := newcomersOf(c, served)
-		if len(newcomers) == 0 || working >= least {
+		newcomers, working, workingLocally := newcomersOf(c, served)
+		if c.Zone != "" && !workingLocally && slices.ContainsFunc(newcomers, func(s Server) bool { return s.primary() && !pool.IsRemote(c.Zone, s.Zone) }) {
+			abroad[c.Name] = c.Zone
+		} else if len(newcomers) == 0 || working >= least {
 			continue
 		}
-		found[c.Name], lacking[c.Name] = map[string]pool.FirstCheck{}, least-working
+		found[c.Name] = map[string]pool.FirstCheck{}
+		if working < least {
+			lacking[c.Name] = least - working
+		}
 		for _, s := range newcomers {
 			at, b := checkedServer{s.Address, s.Host, s.CheckPort, s.CheckAddress}, next.probers[serverGroup{c.Name, s.Connection}]
 			if shared := u.checks.shared[checkKey{b.fingerprint, at}]; shared != nil {
@@ -78,7 +87,7 @@ func (u *Updater) CheckNewServers(ctx context.Context, next *Update, needs map[s
 	}
 	var enough <-chan time.Time
 	for range awaited {
-		if enough == nil && len(lacking) == 0 {
+		if enough == nil && len(lacking) == 0 && len(abroad) == 0 {
 			enough = time.After(stragglersWait)
 		}
 		select {
@@ -116,9 +125,9 @@ func (sc *scheduler) reportFirst(ctx context.Context, pool string, s Server, res
 	}
 }
 
-// newcomersOf returns the newcomers of a pool with a check, and how many of its other primary servers will get work.
-// served is nil for a new pool.
-func newcomersOf(c Config, served *servedPool) (all []Server, working int) {
+// newcomersOf returns the newcomers of a pool with a check, how many of its other primary servers can get work, and
+// whether one of these is in the node's zone. served is nil for a new pool.
+func newcomersOf(c Config, served *servedPool) (all []Server, working int, locally bool) {
 	type identity struct {
 		id, name, host string
 		address        netip.AddrPort
@@ -137,11 +146,12 @@ func newcomersOf(c Config, served *servedPool) (all []Server, working int) {
 		case s.State == health.Maintenance:
 		case m == nil && !s.Unchecked:
 			all = append(all, s)
-		case s.primary() && (s.Unchecked || m.Effective > 0 && m.Health().Healthy):
+		case s.primary() && (s.Unchecked || (m.Effective > 0 || m.ZoneUse == pool.Reserve) && m.Health().Healthy):
 			working++
+			locally = locally || !pool.IsRemote(c.Zone, s.Zone)
 		}
 	}
-	return all, working
+	return all, working, locally
 }
 
 // leastWorking returns how many primary servers must be usable, so that no client is refused, sent to a backup, or

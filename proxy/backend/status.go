@@ -43,6 +43,8 @@ type ServerStatus struct {
 	Weight          int
 	EffectiveWeight float64 // Weight times the factors of the slow start and the agent; 0 while the server gets no new requests
 	Backup          bool
+	Zone            string
+	ZoneUse         pool.ZoneUse
 	Active          bool      // It is the one server that this node uses with balance.ActivePassive.
 	State           string    // HEALTHY, UNHEALTHY, DRAINING or MAINTENANCE
 	Healthy         bool      // according to checks and requests, regardless of the operator's setting
@@ -80,6 +82,7 @@ func (s *servedPool) status(servers bool) PoolStatus {
 	if servers {
 		ps.Servers, ps.Removed = make([]ServerStatus, 0, len(members)), s.pool.Inherited()
 	}
+	spills := servers && s.pool.Spills()
 	for _, m := range members {
 		h := pool.Health{Healthy: true, Checked: true}
 		if servers || !m.Up() { // A summary saves the lock of each healthy server.
@@ -100,6 +103,8 @@ func (s *servedPool) status(servers bool) PoolStatus {
 			Weight:          m.Weight,
 			EffectiveWeight: m.Effective,
 			Backup:          m.Backup,
+			Zone:            m.Zone,
+			ZoneUse:         m.ZoneUse,
 			Active:          m.Name == active.Own,
 			State:           m.State.Status(h.Healthy),
 			Healthy:         h.Healthy,
@@ -111,6 +116,9 @@ func (s *servedPool) status(servers bool) PoolStatus {
 			Connections:     m.Connections.Load(),
 			Responses:       m.Traffic.Responses(),
 			Traffic:         &m.Traffic,
+		}
+		if spills && m.ZoneUse == pool.Reserve {
+			server.ZoneUse = pool.Crossing
 		}
 		delete(ps.Removed, m.Address)
 		if h.Ejected > 0 {

@@ -120,13 +120,13 @@ func (u *Updater) predecessor(c *Config) *servedPool {
 func (next *Update) spec(c Config) pool.Spec {
 	spec := pool.Spec{Checked: c.Check != nil, Health: c.Health, FailOpen: !c.FailClosed, AllBackups: c.AllBackups, Balance: c.Balance, Limits: c.Limits, First: next.first[c.Name]}
 	spec.CutBackups, spec.HeedsRefusals = c.Check != nil && c.Check.CutBackups, c.HeedsRefusals
-	spec.Lingers = c.Lingers
+	spec.Lingers, spec.Zone = c.Lingers, c.Zone
 	spec.Servers = make([]pool.ServerSpec, 0, len(c.Servers))
 	for _, server := range c.Servers {
 		// Each server gets its own connection settings, even if they equal the pool's. Otherwise, if TLS
 		// moves from the pool to a server, that server would get clear text between the calls of SetConnOptions and Update.
 		spec.Servers = append(spec.Servers, pool.ServerSpec{
-			ID: server.ID, Name: server.Name, Address: server.Address, Host: server.Host, Weight: server.Weight, Backup: server.Backup,
+			ID: server.ID, Name: server.Name, Address: server.Address, Host: server.Host, Weight: server.Weight, Backup: server.Backup, Zone: server.Zone,
 			Unchecked: server.Unchecked, State: server.State, Created: server.Created, MaxInFlight: server.MaxInFlight,
 			ConnOptions: next.options[serverGroup{c.Name, server.Connection}],
 		})

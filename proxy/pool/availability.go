@@ -31,19 +31,21 @@ func (s *Server) outByRequests() bool {
 
 // Refusing reports whether the last connection has failed for all servers that a client would try.
 func (p *Pool) Refusing() bool {
-	refusing := 0
+	var local, remote int // A client tries both, however many servers either has.
 	for _, m := range p.Members() {
-		if !m.Serves() {
+		refusing := &local
+		if m.ZoneUse == Reserve {
+			refusing = &remote
+		}
+		if !m.Serves() || *refusing == maxAttempts {
 			continue
 		}
 		if m.refused.Load() == 0 {
 			return false
 		}
-		if refusing++; refusing == maxAttempts {
-			break
-		}
+		*refusing++
 	}
-	return refusing > 0
+	return local > 0
 }
 
 // Reached records that the servers can be reached again, although no client has shown that.

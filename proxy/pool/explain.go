@@ -28,9 +28,13 @@ func (p *Pool) Outlook(key uint64, bound *Server, now time.Duration) []Prospect 
 	for i := range v.members {
 		out[i] = Prospect{Server: v.members[i].Server, Why: v.idle(i)}
 	}
-	if v.picker != nil && len(v.choice.Active) > 0 {
-		for i, share := range balance.Chances(v.picker, key, now, len(v.choice.Active)) {
-			out[v.choice.Active[i]].Share = share
+	picker, servers := v.picker, v.choice.Active
+	if v.spills() {
+		picker, servers = v.remotePicker, v.choice.Remote
+	}
+	if picker != nil && len(servers) > 0 {
+		for k, share := range balance.Chances(picker, key, now, len(servers)) {
+			out[servers[k]].Share, out[servers[k]].Why = share, ""
 		}
 	}
 	for i := range out {
@@ -71,6 +75,8 @@ func (v *view) idle(i int) string {
 		return "waits: " + v.refusal()
 	case v.active != nil && m.Up():
 		return "is passive: " + v.active.Own + " is the active server"
+	case m.ZoneUse == Reserve:
+		return fmt.Sprintf("is in zone %s, in reserve for zone %s", m.Zone, v.zone)
 	case slices.Contains(v.choice.Spare, i):
 		return "is a backup: it is tried if the others refuse"
 	}

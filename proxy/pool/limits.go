@@ -146,18 +146,20 @@ func (p *Pool) relimit(v *view, now time.Duration) {
 	}
 }
 
-// capacity returns how many requests the active servers may have in flight
-// clusterShares, or 0 if one of them has no limit. Requests that are still in flight on
+// capacity returns how many requests the active servers and those of other zones may have in flight
+// together, or 0 if one of them has no limit. Requests that are still in flight on
 // inactive or removed servers are added; otherwise they would use up the capacity of the
 // active servers.
 func (v *view) capacity(removed []*Server) int {
 	sum := int64(0)
-	for _, a := range v.choice.Active {
-		limit := v.members[a].limit.Load()
-		if limit == 0 {
-			return 0
+	for _, group := range [][]int{v.choice.Active, v.choice.Remote} {
+		for _, a := range group {
+			limit := v.members[a].limit.Load()
+			if limit == 0 {
+				return 0
+			}
+			sum += max(limit-v.members[a].elsewhere.Load(), 0)
 		}
-		sum += max(limit-v.members[a].elsewhere.Load(), 0)
 	}
 	for i := range v.members {
 		if m := &v.members[i]; m.aside.Load() {

@@ -79,16 +79,17 @@ func (p *planner) build(old *view, members []Member, usabilities []usability, re
 		health:  p.spec.Health,
 		passive: p.spec.Health.MaxFails > 0 || p.spec.Health.Outlier != nil,
 		limits:  p.spec.Limits,
+		zone:    p.spec.Zone,
 		keyer:   balance.NewKeyer(p.spec.Balance),
 	}
 	p.heed(members)
 	p.choose(v, removed)
-	factors := p.ramps(v, now)
-	weights := make([]int, len(v.choice.Active))
+	ramps := p.ramps(v, now)
+	p.localize(old, v, ramps)
 	for i := range members {
 		m := &members[i]
 		v.names[m.Name] = i
-		m.Effective, m.usability = 0, usabilities[i]
+		m.Effective, m.ZoneUse, m.usability = 0, "", usabilities[i]
 		m.aside.Store(true)
 		// A slow start reduces only a server's weight, not its limit. If the other
 		// servers are full, requests must not wait or be refused while this one is nearly
@@ -96,9 +97,24 @@ func (p *planner) build(old *view, members []Member, usabilities []usability, re
 		// A backup serves sessions only until the primary servers are back.
 		m.persisted = m.State != health.Maintenance && usabilities[i] >= probation && !(m.Backup && v.choice.Tier == balance.Primary)
 	}
+	v.picker = p.engage(v, v.choice.Active, ramps, old.picker)
+	if len(v.choice.Remote) > 0 || len(old.choice.Remote) > 0 { // An empty picker still releases the previous one.
+		v.remotePicker = p.engage(v, v.choice.Remote, ramps, old.remotePicker)
+	}
+	for _, i := range v.choice.Remote {
+		members[i].Effective, members[i].ZoneUse = 0, Reserve
+	}
+	p.ramped = now
+	return v
+}
+
+// engage opens the members of v at some indexes for new requests, and returns their picker.
+func (p *planner) engage(v *view, at []int, ramps []float64, previous balance.Picker) balance.Picker {
+	weights, factors := make([]int, len(at)), pickOut(ramps, at)
+	health.Level(factors)
 	advised := false
-	for i, a := range v.choice.Active {
-		m := &members[a]
+	for i, a := range at {
+		m := &v.members[a]
 		weights[i] = m.Weight
 		v.ramping = v.ramping || factors[i] < 1
 		advice := m.heeded.Factor(m.Weight)
@@ -108,18 +124,19 @@ func (p *planner) build(old *view, members []Member, usabilities []usability, re
 		m.persisted = true
 		m.aside.Store(false)
 		m.mark = m.Connections.Load()
+		if IsRemote(v.zone, m.Zone) {
+			m.ZoneUse = Crossing
+		}
 	}
-	active := make([]balance.Member, len(v.choice.Active))
+	active := make([]balance.Member, len(at))
 	for i, w := range health.Weights(weights, leveled(factors), advised) {
-		m := &members[v.choice.Active[i]]
+		m := &v.members[at[i]]
 		active[i] = balance.Member{ID: balance.Identity(m.Name, m.Address), Weight: w, Load: &m.load}
 	}
 	if p.spec.Balance.ByMachine {
-		identifyMachines(active, v.choice.Active, members)
+		identifyMachines(active, at, v.members)
 	}
-	v.picker = balance.New(p.spec.Balance, active, old.picker)
-	p.ramped = now
-	return v
+	return balance.New(p.spec.Balance, active, previous)
 }
 
 // identifyMachines gives the active members the IDs of their machines. at has their positions among all members. Those that
@@ -215,8 +232,7 @@ func (p *planner) rampDue(v *view, now time.Duration) bool {
 	return served
 }
 
-// ramps begins and ends slow starts, and returns the slow-start factors of the active
-// members.
+// ramps begins and ends slow starts, and returns the slow-start factor of each member.
 func (p *planner) ramps(v *view, now time.Duration) []float64 {
 	over := p.spec.Health.SlowStart
 	for i, m := range v.members {
@@ -229,13 +245,11 @@ func (p *planner) ramps(v *view, now time.Duration) []float64 {
 			m.ramping = false
 		}
 	}
-	factors := make([]float64, len(v.choice.Active))
-	for i, a := range v.choice.Active {
-		factors[i] = 1
-		if m := v.members[a]; m.ramping {
+	factors := make([]float64, len(v.members))
+	for i, m := range v.members {
+		if factors[i] = 1; m.ramping {
 			factors[i] = health.Ramp(m.since, now, over)
 		}
 	}
-	health.Level(factors)
 	return factors
 }

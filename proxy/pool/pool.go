@@ -34,9 +34,10 @@ type Spec struct {
 	FailOpen bool // if no server is usable, try all of them instead of refusing requests
 	// HeedsRefusals limits FailOpen to servers that have been checked, and have not refused a check since they last passed one.
 	HeedsRefusals bool
-	AllBackups    bool // all usable backups share the work, and not only the first
-	Lingers       bool // see Pool.Lingers
-	CutBackups    bool // connections to backups end while a primary server has the work
+	AllBackups    bool   // all usable backups share the work, and not only the first
+	Lingers       bool   // see Pool.Lingers
+	CutBackups    bool   // connections to backups end while a primary server has the work
+	Zone          string // the node's zone, whose servers it prefers; empty: it uses all alike
 	Balance       balance.Config
 	Limits        shed.Config
 	Servers       []ServerSpec
@@ -61,7 +62,8 @@ type ServerSpec struct {
 	Host        string // host name that TLS asks for and verifies, unless ConnOptions have one; may be empty
 	Weight      int
 	Backup      bool
-	Unchecked   bool // it has no active check, and counts as healthy
+	Zone        string // empty: it is in all zones
+	Unchecked   bool   // it has no active check, and counts as healthy
 	State       health.Admin
 	Created     time.Time
 	MaxInFlight int          // 0: no limit
@@ -212,7 +214,7 @@ func (p *Pool) Update(spec Spec) {
 			server.cold = len(old.members) > 0
 		}
 		server.configure(&spec, s)
-		members = append(members, Member{Server: server, Weight: s.Weight, Backup: s.Backup, Unchecked: s.Unchecked, State: s.State, Created: s.Created})
+		members = append(members, Member{Server: server, Weight: s.Weight, Backup: s.Backup, Zone: s.Zone, Unchecked: s.Unchecked, State: s.State, Created: s.Created})
 	}
 	for _, gone := range known {
 		gone.retire()
@@ -276,6 +278,6 @@ func (p *Pool) Checked() bool { return p.view.Load().checked }
 // Tier returns the group of servers that gets new requests.
 func (p *Pool) Tier() balance.Tier { return p.view.Load().choice.Tier }
 
-// Working returns how many servers get new requests because they are usable. Backups count only while they have the
+// Working returns how many servers get new requests because they are usable, or would if they were in the node's zone. Backups count only while they have the
 // work. With balance.ActivePassive, the primary servers that could take over count too.
 func (p *Pool) Working() int { return p.view.Load().working }

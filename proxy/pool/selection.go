@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"math/bits"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/policy"
@@ -19,10 +20,16 @@ type Selection struct {
 	key       uint64
 	now       time.Duration
 	preferred *Server // returned first; nil: no server is preferred
-	tried     int
-	place     int           // position of the next server in the walk
-	passed    balance.Tried // positions in choice.Active that the walk has passed
-	last      balance.Tried // subset of passed: servers to try last, since they have just refused a connection
+	tried     int32
+	spares    int32    // how many of choice.Spare were returned
+	local     progress // through choice.Active
+	remote    progress // through choice.Remote
+}
+
+// progress is the state of a walk through the servers of one picker.
+type progress struct {
+	passed balance.Tried // positions that the walk has passed
+	last   balance.Tried // subset of passed: servers to try last, since they have just refused a connection
 }
 
 // Select starts the selection of a server for one request or connection. key is its
@@ -39,7 +46,7 @@ func (p *Pool) Key(r policy.Request) uint64 { return p.view.Load().keyer.Key(r) 
 
 // Next returns the next server to try. The first is the algorithm's choice; each
 // further one is what the algorithm would choose without the previous ones; then follow
-// the spare servers. Servers that have just refused a connection come after the other
+// those of other zones (see across), and the spare servers. Servers that have just refused a connection come after the other
 // active ones. Next returns nil after all servers, or 16 of them, were returned. If the
 // first call returns nil, no server is available.
 func (s *Selection) Next() *Server {
@@ -57,39 +64,58 @@ func (s *Selection) Next() *Server {
 	return next
 }
 
-// walk goes through the active servers, then through the spare ones.
+// walk goes through the active servers and those of other zones, then through the spare ones.
 func (s *Selection) walk() *Server {
 	v := s.view
-	active, spare := v.choice.Active, v.choice.Spare
-	if v.picker == nil || len(active) == 0 {
+	if v.picker == nil || len(v.choice.Active) == 0 {
 		return nil
 	}
-	for s.place < len(active) {
+	var next *Server
+	if len(v.choice.Remote) == 0 {
+		next = s.local.next(s, v.picker, v.choice.Active)
+	} else {
+		next = s.across()
+	}
+	if next != nil {
+		return next
+	}
+	// If all have just refused a connection, the zones take turns here too.
+	if s.remote.last != 0 && (s.local.last == 0 || s.tried%2 == 0) {
+		return s.remote.postponed(v, v.choice.Remote)
+	}
+	if s.local.last != 0 {
+		return s.local.postponed(v, v.choice.Active)
+	}
+	if int(s.spares) == len(v.choice.Spare) {
+		return nil
+	}
+	s.spares++
+	return v.members[v.choice.Spare[s.spares-1]].Server
+}
+
+// next returns the picker's next server that has not just refused a connection, or nil. servers are the picker's members.
+func (p *progress) next(s *Selection, picker balance.Picker, servers []int) *Server {
+	for {
 		i := 0
-		if s.place == 0 {
-			i = v.picker.Pick(s.key, s.now)
-		} else if i = balance.Another(v.picker, s.key, s.now, len(active), s.passed); i < 0 {
-			break
+		if p.passed == 0 {
+			i = picker.Pick(s.key, s.now)
+		} else if p.passed.Len() == min(len(servers), balance.MaxTried) {
+			return nil
+		} else if i = balance.Another(picker, s.key, s.now, len(servers), p.passed); i < 0 {
+			return nil
 		}
-		s.place++
-		s.passed.Add(i)
-		server := v.members[active[i]].Server
+		p.passed.Add(i)
+		server := s.view.members[servers[i]].Server
 		if !server.backingOff(s.now) {
 			return server
 		}
-		s.last.Add(i)
+		p.last.Add(i)
 	}
-	for i := 0; s.last != 0 && i < len(active); i++ {
-		if s.last.Has(i) {
-			s.last.Remove(i)
-			return v.members[active[i]].Server
-		}
-	}
-	s.place = max(s.place, len(active))
-	i := s.place - len(active)
-	if i == len(spare) {
-		return nil
-	}
-	s.place++
-	return v.members[spare[i]].Server
+}
+
+// postponed returns one of the servers that next has left out. There must be one.
+func (p *progress) postponed(v *view, servers []int) *Server {
+	i := bits.TrailingZeros64(uint64(p.last))
+	p.last.Remove(i)
+	return v.members[servers[i]].Server
 }

@@ -29,10 +29,14 @@ func (v *view) awaits() bool {
 }
 
 // Warning returns a warning for operators if the pool is not served by primary
-// servers, and an empty string otherwise.
+// servers or has had to leave its zone, and an empty string otherwise.
 func (p *Pool) Warning() string {
 	v := p.view.Load()
 	switch a := v.active; v.choice.Tier {
+	case balance.Primary:
+		if v.weakZone {
+			return fmt.Sprintf("less than half of zone %s is available: using the servers of all zones", v.zone)
+		}
 	case balance.Backup:
 		if n := len(v.choice.Active); n > 1 {
 			return fmt.Sprintf("no primary server is usable: %d backups get the traffic", n)
@@ -43,7 +47,7 @@ func (p *Pool) Warning() string {
 			return "no server is healthy: failing open to the active server " + a.Own
 		}
 		if v.settled() {
-			return fmt.Sprintf("no server is healthy: failing open to all %d", len(v.choice.Active))
+			return fmt.Sprintf("no server is healthy: failing open to all %d", len(v.choice.Active)+len(v.choice.Remote))
 		}
 	case balance.None:
 		return v.refusal()

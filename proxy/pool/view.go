@@ -14,6 +14,7 @@ type Member struct {
 	*Server
 	Weight      int
 	Backup      bool
+	Zone        string
 	Unchecked   bool
 	State       health.Admin
 	Created     time.Time
@@ -22,6 +23,7 @@ type Member struct {
 	// Effective is the present weight: Weight times the factors of the slow start and the agent, or 0 while the
 	// server gets no new requests.
 	Effective float64
+	ZoneUse   ZoneUse
 
 	usability usability
 	persisted bool          // the server serves the sessions that are bound to it
@@ -44,22 +46,26 @@ func (m Member) EffectiveHealth() Health {
 
 // view is an immutable snapshot of the pool's servers and their state.
 type view struct {
-	members     []Member
-	names       map[string]int // indexes of members
-	usabilities []usability
-	checked     bool
-	cutBackups  bool
-	lingers     bool
-	health      health.Config
-	passive     bool        // outcomes of requests affect health
-	limits      shed.Config // with its defaults
-	choice      balance.Choice
-	working     int            // See Pool.Working.
-	displaced   []*Server      // See Pool.Displaced.
-	active      *activeView    // nil: the algorithm is not balance.ActivePassive
-	picker      balance.Picker // over choice.Active; nil: there is none
-	keyer       balance.Keyer
-	ramping     bool // a server in choice.Active is in its slow start
+	members      []Member
+	names        map[string]int // indexes of members
+	usabilities  []usability
+	checked      bool
+	cutBackups   bool
+	lingers      bool
+	health       health.Config
+	passive      bool        // outcomes of requests affect health
+	limits       shed.Config // with its defaults
+	choice       balance.Choice
+	working      int            // See Pool.Working.
+	displaced    []*Server      // See Pool.Displaced.
+	active       *activeView    // nil: the algorithm is not balance.ActivePassive
+	picker       balance.Picker // over choice.Active; nil: there is none
+	remotePicker balance.Picker // over choice.Remote; nil: there is none
+	zone         string         // See Spec.Zone.
+	crossing     bool           // choice.Active has servers of other zones
+	weakZone     bool           // The reason for crossing is that too few of the zone's own primary servers are available.
+	keyer        balance.Keyer
+	ramping      bool // a server in choice.Active or choice.Remote is in its slow start
 }
 
 // step updates the view after new observations. It returns when to call it again if there
@@ -100,9 +106,13 @@ func (p *Pool) rebuild(members []Member) {
 
 // publish makes requests follow a new view. The caller holds p.mu.
 func (p *Pool) publish(members []Member, usabilities []usability, now time.Duration) {
-	v := p.planner.build(p.view.Load(), members, usabilities, p.Limits.removed, now)
+	old := p.view.Load()
+	v := p.planner.build(old, members, usabilities, p.Limits.removed, now)
 	p.share(v)
 	p.view.Store(v)
+	if v.crossing != old.crossing {
+		p.news.Store(true) // The kernel must follow, even if no server's health has changed.
+	}
 	p.failingOver.Store(v.active != nil && v.active.hopeful && v.choice.Tier == balance.None)
 	p.relimit(v, now)
 	p.planner.say(v)

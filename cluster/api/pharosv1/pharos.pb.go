@@ -6225,10 +6225,14 @@ type ServerStatus struct {
 	EjectedUntil    *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=ejected_until,json=ejectedUntil,proto3" json:"ejected_until,omitempty"`            // absent: it is not ejected
 	// These are the addresses of a server with a host name. The server's own numbers are the sums of
 	// its addresses, and it is healthy if one of them is.
-	Addresses     []*ServerAddress     `protobuf:"bytes,16,rep,name=addresses,proto3" json:"addresses,omitempty"`
-	Age           *durationpb.Duration `protobuf:"bytes,17,opt,name=age,proto3" json:"age,omitempty"`                                    // since a resolver last had these addresses; absent: none are known
-	LookupError   string               `protobuf:"bytes,18,opt,name=lookup_error,json=lookupError,proto3" json:"lookup_error,omitempty"` // why the last attempt to look the name up failed
-	Active        bool                 `protobuf:"varint,19,opt,name=active,proto3" json:"active,omitempty"`                             // the node uses this server, in a pool with balance active_passive
+	Addresses   []*ServerAddress     `protobuf:"bytes,16,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	Age         *durationpb.Duration `protobuf:"bytes,17,opt,name=age,proto3" json:"age,omitempty"`                                    // since a resolver last had these addresses; absent: none are known
+	LookupError string               `protobuf:"bytes,18,opt,name=lookup_error,json=lookupError,proto3" json:"lookup_error,omitempty"` // why the last attempt to look the name up failed
+	Active      bool                 `protobuf:"varint,19,opt,name=active,proto3" json:"active,omitempty"`                             // the node uses this server, in a pool with balance active_passive
+	Zone        string               `protobuf:"bytes,20,opt,name=zone,proto3" json:"zone,omitempty"`
+	// How the node uses a usable server of another zone. "reserve": only if the servers of its own zone refuse or are full.
+	// "crossing": it gets a share of the node's new requests. Empty for all other servers.
+	ZoneUse       string `protobuf:"bytes,21,opt,name=zone_use,json=zoneUse,proto3" json:"zone_use,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6394,6 +6398,20 @@ func (x *ServerStatus) GetActive() bool {
 		return x.Active
 	}
 	return false
+}
+
+func (x *ServerStatus) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *ServerStatus) GetZoneUse() string {
+	if x != nil {
+		return x.ZoneUse
+	}
+	return ""
 }
 
 type ServerAddress struct {
@@ -8759,6 +8777,7 @@ type Server struct {
 	OperatorState    string                 `protobuf:"bytes,9,opt,name=operator_state,json=operatorState,proto3" json:"operator_state,omitempty"` // READY, DRAINING or MAINTENANCE
 	Created          *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=created,proto3" json:"created,omitempty"`
 	Nodes            []*ServerOnNode        `protobuf:"bytes,11,rep,name=nodes,proto3" json:"nodes,omitempty"` // in the order of their names
+	Zone             string                 `protobuf:"bytes,12,opt,name=zone,proto3" json:"zone,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -8868,6 +8887,13 @@ func (x *Server) GetNodes() []*ServerOnNode {
 		return x.Nodes
 	}
 	return nil
+}
+
+func (x *Server) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
 }
 
 // ServerOnNode is a server as one node sees it.
@@ -15290,7 +15316,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"PoolStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\ahealthy\x18\x02 \x01(\x05R\ahealthy\x121\n" +
-	"\aservers\x18\x03 \x03(\v2\x17.pharos.v1.ServerStatusR\aservers\"\xa5\x05\n" +
+	"\aservers\x18\x03 \x03(\v2\x17.pharos.v1.ServerStatusR\aservers\"\xd4\x05\n" +
 	"\fServerStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x16\n" +
@@ -15313,7 +15339,9 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\taddresses\x18\x10 \x03(\v2\x18.pharos.v1.ServerAddressR\taddresses\x12+\n" +
 	"\x03age\x18\x11 \x01(\v2\x19.google.protobuf.DurationR\x03age\x12!\n" +
 	"\flookup_error\x18\x12 \x01(\tR\vlookupError\x12\x16\n" +
-	"\x06active\x18\x13 \x01(\bR\x06active\"\xbb\x01\n" +
+	"\x06active\x18\x13 \x01(\bR\x06active\x12\x12\n" +
+	"\x04zone\x18\x14 \x01(\tR\x04zone\x12\x19\n" +
+	"\bzone_use\x18\x15 \x01(\tR\azoneUse\"\xbb\x01\n" +
 	"\rServerAddress\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1a\n" +
@@ -15481,7 +15509,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\aservers\x18\x01 \x03(\v2\x11.pharos.v1.ServerR\aservers\x12,\n" +
 	"\aunasked\x18\x02 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12&\n" +
-	"\x0fnext_page_token\x18\x04 \x01(\tR\rnextPageToken\"\xd7\x02\n" +
+	"\x0fnext_page_token\x18\x04 \x01(\tR\rnextPageToken\"\xeb\x02\n" +
 	"\x06Server\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04pool\x18\x02 \x01(\tR\x04pool\x12\x12\n" +
@@ -15494,7 +15522,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x0eoperator_state\x18\t \x01(\tR\roperatorState\x124\n" +
 	"\acreated\x18\n" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x12-\n" +
-	"\x05nodes\x18\v \x03(\v2\x17.pharos.v1.ServerOnNodeR\x05nodes\"S\n" +
+	"\x05nodes\x18\v \x03(\v2\x17.pharos.v1.ServerOnNodeR\x05nodes\x12\x12\n" +
+	"\x04zone\x18\f \x01(\tR\x04zone\"S\n" +
 	"\fServerOnNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12/\n" +
 	"\x06status\x18\x02 \x01(\v2\x17.pharos.v1.ServerStatusR\x06status\"5\n" +

@@ -85,7 +85,7 @@ func Servers(state fsm.State) []*pharosv1.Server {
 			list = append(list, &pharosv1.Server{
 				Id: operated.ID, Pool: p.Name, Name: server.Name,
 				Address: host, Port: uint32(port),
-				Weight: int32(*cmp.Or(operated.Weight, weight)), ConfiguredWeight: int32(*weight), Backup: server.Backup,
+				Weight: int32(*cmp.Or(operated.Weight, weight)), ConfiguredWeight: int32(*weight), Backup: server.Backup, Zone: server.Zone,
 				OperatorState: StateWord(operated.State), Created: Time(operated.Created),
 			})
 		}

@@ -19,6 +19,7 @@ func For(c config.Config) []string { return ForChange(config.Config{}, c, nil) }
 // ForChange is like For, in a cluster that has the configuration present and these members.
 func ForChange(present, c config.Config, members []string) []string {
 	all := unannounced(present, c, members)
+	all = append(all, ineffectiveZones(c, members)...)
 	for path := range PlainKeys(c) {
 		all = append(all, path+" "+plainKeysProblem)
 	}

@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"math/bits"
 	"math/rand/v2"
 	"time"
 )
@@ -9,6 +10,12 @@ import (
 // pool of more than 64 members, positions that differ by 64 share a bit. A member may
 // therefore be skipped although it was not tried, which does no harm since there are others.
 type Tried uint64
+
+// MaxTried is the size of a full Tried.
+const MaxTried = 64
+
+// Len returns the size of the set.
+func (t Tried) Len() int { return bits.OnesCount64(uint64(t)) }
 
 // Has reports whether the member at position is in the set.
 func (t Tried) Has(position int) bool { return t>>(uint(position)%64)&1 != 0 }

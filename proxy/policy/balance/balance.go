@@ -79,7 +79,8 @@ const (
 type Choice struct {
 	Tier   Tier
 	Active []int // servers over which new requests are distributed
-	Spare  []int // tried in order when all of Active refuse a connection
+	Remote []int // servers of the tier in other zones, which get only what Active does not take; see Localize
+	Spare  []int // tried in order when all others refuse a connection
 }
 
 // Choose selects the servers for new requests. These are the usable primaries

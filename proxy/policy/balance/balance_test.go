@@ -16,9 +16,9 @@ func TestChoose(t *testing.T) {
 		want     Choice
 	}{
 		{"empty pool", nil, true, Choice{Tier: None}},
-		{"primaries only when usable", []Candidate{{1, false, true, false, false}, {1, false, false, false, false}, {1, true, true, false, false}}, true, Choice{Primary, []int{0}, []int{2}}},
+		{"primaries only when usable", []Candidate{{1, false, true, false, false}, {1, false, false, false, false}, {1, true, true, false, false}}, true, Choice{Tier: Primary, Active: []int{0}, Spare: []int{2}}},
 		{"weight 0 takes no work", []Candidate{{0, false, true, false, false}, {2, false, true, false, false}}, true, Choice{Tier: Primary, Active: []int{1}}},
-		{"first usable backup when no primary", []Candidate{{1, false, false, false, false}, {1, true, false, false, false}, {1, true, true, false, false}, {1, true, true, false, false}}, true, Choice{Backup, []int{2}, []int{3}}},
+		{"first usable backup when no primary", []Candidate{{1, false, false, false, false}, {1, true, false, false, false}, {1, true, true, false, false}, {1, true, true, false, false}}, true, Choice{Tier: Backup, Active: []int{2}, Spare: []int{3}}},
 		{"a primary of weight 0 does not keep backups out", []Candidate{{0, false, true, false, false}, {1, true, true, false, false}}, true, Choice{Tier: Backup, Active: []int{1}}},
 		{"all down, fail open", []Candidate{{1, false, false, false, false}, {3, true, false, false, false}, {0, false, false, false, false}}, true, Choice{Tier: FailOpen, Active: []int{0, 1}}},
 		{"no failing open to a shunned server", []Candidate{{Weight: 1, Shunned: true}, {Weight: 1}}, true, Choice{Tier: FailOpen, Active: []int{1}}},

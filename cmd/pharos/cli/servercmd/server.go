@@ -230,6 +230,7 @@ func listedNames(ctx context.Context, client *client.Client) (all []string, err 
 func newServerAddCommand(o *cli.Options) *cobra.Command {
 	var flags change.Flags
 	var backup bool
+	var zone string
 	weight := 1
 	cmd := &cobra.Command{
 		Use:     "add POOL/SERVER ADDRESS",
@@ -246,12 +247,16 @@ func newServerAddCommand(o *cli.Options) *cobra.Command {
 			if backup {
 				server += ", backup: true"
 			}
+			if zone != "" {
+				server += fmt.Sprintf(", zone: %q", zone)
+			}
 			return change.Modify(o, cmd, flags, editor.Edit{Path: "pools." + pool + ".servers", Add: name, Value: "{" + server + "}"})
 		},
 	}
 	flags.Add(cmd)
 	cmd.Flags().IntVar(&weight, "weight", weight, "the server's relative share of the traffic")
 	cmd.Flags().BoolVar(&backup, "backup", false, "use the server only while all others are down")
+	cmd.Flags().StringVar(&zone, "zone", "", "the server's zone; nodes prefer the servers of their own zone")
 	return cmd
 }
 

@@ -27,6 +27,7 @@ type serverOnNodeView struct {
 	Weight          int32      `json:"weight"`
 	EffectiveWeight float64    `json:"effective_weight"`
 	Active          bool       `json:"active,omitempty"`
+	ZoneUse         string     `json:"zone_use,omitempty"`
 	Failures        int32      `json:"failures"`
 	LastCheck       *time.Time `json:"last_check,omitempty"`
 	LastReason      string     `json:"last_reason,omitempty"`
@@ -50,6 +51,7 @@ type listedServerView struct {
 	Weight           int32              `json:"weight"`
 	ConfiguredWeight int32              `json:"configured_weight"`
 	Backup           bool               `json:"backup"`
+	Zone             string             `json:"zone,omitempty"`
 	OperatorState    string             `json:"operator_state"`
 	State            string             `json:"state"`
 	Failures         int32              `json:"failures"`
@@ -76,7 +78,7 @@ func serverListOf(answer *pharosv1.ListServersResponse) serverListView {
 				Node: n.GetNode(), State: cmp.Or(st.GetState(), unknownState), Weight: st.GetWeight(), EffectiveWeight: st.GetEffectiveWeight(), Active: st.GetActive(),
 				Failures: st.GetFailures(), LastCheck: cli.Timestamp(st.GetLastCheck()), LastReason: st.GetLastReason(),
 				EjectedUntil: cli.Timestamp(st.GetEjectedUntil()), InFlight: st.GetInFlight(), Connections: st.GetConnections(),
-				Addresses: serverAddressesOf(st), Age: ageOf(st), LookupError: st.GetLookupError(),
+				Addresses: serverAddressesOf(st), Age: ageOf(st), LookupError: st.GetLookupError(), ZoneUse: st.GetZoneUse(),
 			})
 		}
 		server.sum()
@@ -88,7 +90,7 @@ func serverListOf(answer *pharosv1.ListServersResponse) serverListView {
 func listedServerOf(s *pharosv1.Server) listedServerView {
 	return listedServerView{
 		ID: s.GetId(), Pool: s.GetPool(), Name: s.GetName(), Address: s.GetAddress(), Port: s.GetPort(),
-		Weight: s.GetWeight(), ConfiguredWeight: s.GetConfiguredWeight(), Backup: s.GetBackup(),
+		Weight: s.GetWeight(), ConfiguredWeight: s.GetConfiguredWeight(), Backup: s.GetBackup(), Zone: s.GetZone(),
 		OperatorState: s.GetOperatorState(), Created: cli.Timestamp(s.GetCreated()), Nodes: []serverOnNodeView{},
 	}
 }
@@ -166,8 +168,29 @@ func (v serverListView) table(w io.Writer) {
 	for _, s := range v.Servers {
 		cli.Row(w, s.Pool+"/"+s.Name, s.where(), s.State+s.activity(), s.weight(), cli.YesNo(s.Backup), s.InFlight, s.LastReason, s.Failures, cli.Time(s.LastCheck), cli.Time(s.Created), s.ID)
 	}
+	v.zones(w)
 	v.names(w)
 	views.PrintUnasked(w, v.Unasked)
+}
+
+// zones shows the servers that have a zone, and how the nodes of other zones use them.
+func (v serverListView) zones(w io.Writer) {
+	headed := false
+	for _, s := range v.Servers {
+		if s.Zone == "" {
+			continue
+		}
+		if !headed {
+			fmt.Fprintln(w)
+			cli.Row(w, "POOL/SERVER", "ZONE", "IN RESERVE FOR", "CROSSING FROM")
+			headed = true
+		}
+		nodes := map[string][]string{}
+		for _, n := range s.Nodes {
+			nodes[n.ZoneUse] = append(nodes[n.ZoneUse], n.Node)
+		}
+		cli.Row(w, s.Pool+"/"+s.Name, s.Zone, cli.List(nodes["reserve"]), cli.List(nodes["crossing"]))
+	}
 }
 
 // operationView is the result of a change of servers.

@@ -87,6 +87,8 @@ type Server struct {
 	Address     string     `json:"address"`
 	Weight      int32      `json:"weight"`
 	Backup      bool       `json:"backup"`
+	Zone        string     `json:"zone,omitempty"`
+	ZoneUse     string     `json:"zone_use,omitempty"`
 	Active      bool       `json:"active,omitempty"`
 	State       string     `json:"state"`
 	Healthy     bool       `json:"healthy"`
@@ -199,7 +201,7 @@ func poolOf(p *pharosv1.PoolStatus) Pool {
 	for _, s := range p.GetServers() {
 		view.Servers = append(view.Servers, Server{
 			ID: s.GetId(), Name: s.GetName(), Address: s.GetAddress(), Weight: s.GetWeight(), Backup: s.GetBackup(),
-			State: s.GetState(), Healthy: s.GetHealthy(), Active: s.GetActive(),
+			State: s.GetState(), Healthy: s.GetHealthy(), Active: s.GetActive(), Zone: s.GetZone(), ZoneUse: s.GetZoneUse(),
 			Failures: s.GetFailures(), LastCheck: cli.Timestamp(s.GetLastCheck()), LastReason: s.GetLastReason(),
 			InFlight: s.GetInFlight(), Connections: s.GetConnections(),
 		})

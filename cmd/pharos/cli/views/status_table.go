@@ -101,6 +101,12 @@ func (v Status) Table(w io.Writer) {
 			if s.Active {
 				s.State += ", active"
 			}
+			if s.Zone != "" {
+				s.State += ", zone " + s.Zone
+			}
+			if s.ZoneUse != "" {
+				s.State += " (" + s.ZoneUse + ")"
+			}
 			cli.Row(w, p.Name+"/"+s.Name, s.Address, s.State, s.Weight, cli.YesNo(s.Backup), s.InFlight, s.Connections, s.LastReason)
 		}
 	}
