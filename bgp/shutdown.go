@@ -1,6 +1,7 @@
 package bgp
 
 import (
+	"cmp"
 	"math"
 	"slices"
 )
@@ -12,12 +13,26 @@ const gracefulShutdown = 0xFFFF0000
 
 // shutPrepend is the number of ASNs that are added to the path of a route that
 // will soon be withdrawn, for routers of other ASes that do not support the
-// community. shutLongest limits the number of copies, because routers refuse
-// long paths.
-const (
-	shutPrepend = 3
-	shutLongest = 16
-)
+// community.
+const shutPrepend = 3
+
+// rankPrepend is the number of ASNs for each rank. It must outweigh the difference between the distances to two
+// sites, and shutPrepend. Five ranks, 16 copies by the operator and shutPrepend stay below the usual limit of 50.
+const rankPrepend = 5
+
+// Demote makes routers prefer the routes of all lower ranks, of which 0 is the best and 5 the worst. within means that
+// the router is in the same AS: there, each rank halves LOCAL_PREF, but never to the 0 of a route that is shut down.
+// GRACEFUL_SHUTDOWN cannot express a rank, since routers give all routes with it the same preference.
+func (r *Route) Demote(rank int, within bool) {
+	switch {
+	case rank == 0:
+	case within:
+		own := *cmp.Or(r.LocalPref, new(uint32(100)))
+		r.LocalPref = new(max(own>>rank, min(own, uint32(6-rank))))
+	default:
+		r.Prepend += rank * rankPrepend
+	}
+}
 
 // GracefulShutdown returns s with routes that routers use only if they have no
 // other one (RFC 8326 section 4). It is valid if s is valid. For routers of the
@@ -42,5 +57,5 @@ func (r *Route) shut(within bool) {
 		r.LocalPref = new(uint32)
 		return
 	}
-	r.Prepend = max(r.Prepend, min(r.Prepend+shutPrepend, shutLongest))
+	r.Prepend += shutPrepend
 }

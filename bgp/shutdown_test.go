@@ -20,7 +20,7 @@ func TestRoutesOfAGracefulShutdownAreValidAndTheOriginalStays(t *testing.T) {
 		change func(*Route)
 	}{
 		"another AS":              {65000, plain, func(r *Route) { r.Prepend = 3 }},
-		"another AS, a long path": {65000, long, func(*Route) {}},
+		"another AS, a long path": {65000, long, func(r *Route) { r.Prepend = 19 }},
 		"one AS":                  {65010, plain, func(r *Route) { r.LocalPref = &lowest }},
 		"one AS, a preference":    {65010, preferred, func(r *Route) { r.LocalPref = &lowest }},
 	} {
@@ -93,5 +93,32 @@ func TestFRRPrefersAnotherWayAfterAGracefulShutdown(t *testing.T) {
 				t.Errorf("what FRR has received: %+v", *left)
 			}
 		})
+	}
+}
+
+// From best to worst: each rank, and then a draining node of that rank.
+func TestRanksKeepTheirOrder(t *testing.T) {
+	for _, own := range []Route{{}, {Prepend: 16, LocalPref: new(uint32(1<<32 - 1))}, {Prepend: 1, LocalPref: new(uint32(6))}} {
+		longest, lowest := -1, uint64(1<<32)
+		for rank := range 6 {
+			between, within := own, own
+			between.Demote(rank, false)
+			within.Demote(rank, true)
+			preference := uint64(100)
+			if within.LocalPref != nil {
+				preference = uint64(*within.LocalPref)
+			}
+			if between.Prepend <= longest || preference >= lowest || preference == 0 || within.Prepend != own.Prepend {
+				t.Errorf("rank %d of %+v: %d copies after %d, preference %d after %d", rank, own, between.Prepend, longest, preference, lowest)
+			}
+			staying := between.Prepend
+			if between.shut(false); between.Prepend <= staying {
+				t.Errorf("rank %d of %+v: a draining node has no longer path", rank, own)
+			}
+			longest, lowest = between.Prepend, preference
+		}
+		if longest >= 50 {
+			t.Errorf("a path has %d copies", longest)
+		}
 	}
 }

@@ -122,7 +122,7 @@ func (p *Proxy) commit(config Config, made prepared) {
 		if owner != old.listeners[l.Name] {
 			owner.SetFrontend(s) // No client can reach a new listener yet.
 		}
-		owner.SetClosing(p.state.drain.begun)
+		owner.SetClosing(p.state.drain.begun || p.state.dismissal.listeners[l.Name])
 		p.state.listeners[l.Name] = owner
 		if f := s.Sources; f != nil {
 			reloaded = append(reloaded, f)

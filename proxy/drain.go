@@ -104,9 +104,60 @@ func (p *Proxy) Lingering() int {
 	if !drain.begun {
 		return 0
 	}
-	n := p.forwarders.tcp.OpenSince(drain.since) + p.forwarders.udp.OpenSince(drain.since) + p.forwarders.http.Older()
+	return p.openSince(drain.since)
+}
+
+func (p *Proxy) openSince(since time.Time) int {
+	n := p.forwarders.tcp.OpenSince(since) + p.forwarders.udp.OpenSince(since) + p.forwarders.http.Older()
 	if p.forwarders.http.ClosingGradually() {
 		return max(n, 1) // After the withdrawal, their next request might reach a node that resets it.
 	}
 	return n
+}
+
+// dismissal has the listeners whose clients are asked to leave, although the proxy does not drain.
+type dismissal struct {
+	listeners map[string]bool
+	since     time.Time
+}
+
+// Dismiss does the same as BeginDrain for some listeners, until it is called without any. Each call closes the
+// connections that have become idle since the last one.
+func (p *Proxy) Dismiss(ctx context.Context, listeners map[string]bool) {
+	if !p.forwarders.running() {
+		return
+	}
+	p.mu.Lock() // It does not wait for its turn, which FinishDrain keeps for long.
+	d, draining := &p.state.dismissal, p.state.drain.begun
+	if len(d.listeners) == 0 {
+		if d.since = time.Now(); !draining {
+			p.forwarders.http.Mark()
+		}
+	}
+	d.listeners = listeners
+	for name, l := range p.state.listeners {
+		l.SetClosing(draining || listeners[name])
+	}
+	p.mu.Unlock()
+	if len(listeners) > 0 && !draining && !p.forwarders.http.ClosingGradually() {
+		p.forwarders.http.CloseIdleGradually(ctx, askedLately)
+	}
+}
+
+// Undismissed does the same as Lingering for Dismiss. It is at least 1 while a connection may still become idle.
+func (p *Proxy) Undismissed() int {
+	p.mu.RLock()
+	d := p.state.dismissal
+	p.mu.RUnlock()
+	open := 0
+	for _, l := range p.Summary().Listeners {
+		if d.listeners[l.Name] {
+			open += l.Connections
+		}
+	}
+	n := p.openSince(d.since) // This has the other listeners too.
+	if time.Since(d.since) < 2*askedLately+askedLately/2 {
+		n = max(n, 1)
+	}
+	return min(n, open)
 }

@@ -114,6 +114,7 @@ type state struct {
 	acceptRates acceptRates
 	pools       map[string]*pool.Pool
 	drain       drainState
+	dismissal   dismissal
 	warnings    []string // about certificates
 }
 

@@ -67,7 +67,7 @@ func (v VIP) checkMode(c *Checker, path string) {
 	case ModeBGP:
 		c.Useless(path, v, "mode arp only", "arp")
 	case ModeARP:
-		c.Useless(path, v, "mode bgp only: mode arp does not talk to routers", "neighbors", "communities", "large_communities", "med", "as_path_prepend", "local_preference")
+		c.Useless(path, v, "mode bgp only: mode arp does not talk to routers", "neighbors", "communities", "large_communities", "med", "as_path_prepend", "local_preference", "site")
 	}
 	if v.Mode != ModeARP || v.ARP == nil {
 		return

@@ -108,6 +108,20 @@ func (v VIP) SelectsNeighbor(neighbor string) bool {
 	return len(v.Neighbors) == 0 || slices.Contains(v.Neighbors, neighbor)
 }
 
+// BGPListeners returns the names of the listeners whose VIPs are in BGP mode.
+func (c *Config) BGPListeners() map[string]bool {
+	routed, names := map[string]bool{}, map[string]bool{}
+	for i := range c.VIPs {
+		routed[c.VIPs[i].Name] = c.VIPs[i].Mode == ModeBGP
+	}
+	for i := range c.Listeners {
+		if l := &c.Listeners[i]; routed[l.VIP] {
+			names[l.Name] = true
+		}
+	}
+	return names
+}
+
 func checkVIPs(c *Checker, vips []VIP) {
 	checkVIPGroups(c, vips)
 	owners := map[netip.Addr]string{}

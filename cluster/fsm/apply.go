@@ -106,6 +106,8 @@ func (s State) apply(c Command) (State, error) {
 		return c.FollowKubernetes.apply(s), nil
 	case c.Activate != nil:
 		return s.activate(*c.Activate)
+	case c.DrainSite != nil:
+		return s.drainSite(*c.DrainSite)
 	case c.Enroll != nil:
 		return s.enroll(*c.Enroll, at), nil
 	default:
@@ -120,7 +122,7 @@ func (c Command) count() int {
 		c.ApplyConfig != nil, c.CreateToken != nil, c.UseToken != nil, c.PutMember != nil, c.RemoveMember != nil,
 		c.OperateServers != nil, c.PutKeys != nil, c.BeginDrill != nil, c.EndDrill != nil, c.RevokeOperator != nil,
 		c.ChangeConfig != nil, c.BeginTrial != nil, c.EndTrial != nil, c.BeginRotation != nil, c.StepRotation != nil, c.Reseal != nil, c.ChangeAPIToken != nil, c.PutACME != nil,
-		c.FollowRows != nil, c.AcceptRows != nil, c.Deny != nil, c.Allow != nil, c.Activate != nil, c.Enroll != nil, c.FollowKubernetes != nil,
+		c.FollowRows != nil, c.AcceptRows != nil, c.Deny != nil, c.Allow != nil, c.Activate != nil, c.Enroll != nil, c.FollowKubernetes != nil, c.DrainSite != nil,
 	} {
 		if set {
 			n++

@@ -70,6 +70,8 @@ type Desired struct {
 	Denied Denials `json:"denied,omitempty"`
 	// Active has the server that gets the work of each pool with balance active_passive, by pool.
 	Active map[string]string `json:"active,omitempty"`
+	// SiteDrain is the drain of all nodes in favor of another site.
+	SiteDrain SiteDrain `json:"site_drain,omitzero"`
 }
 
 // Member is a node that joined and has not been removed.
@@ -118,6 +120,7 @@ type Command struct {
 	Activate         *Activate         `json:"activate,omitempty"`
 	FollowKubernetes *FollowKubernetes `json:"follow_kubernetes,omitempty"`
 	Enroll           *Enroll           `json:"enroll,omitempty"`
+	DrainSite        *SiteDrain        `json:"drain_site,omitempty"`
 
 	// OrderOfServers says that a configuration makes a new version even if only the order of its
 	// servers is new. Older builds make none then, and a replay of their entries must not make one

@@ -63,7 +63,7 @@ func EncodeSnapshot(w io.Writer, s State) error {
 
 // formatOf returns the format of the previous release, unless the state has something that only this one can read.
 func formatOf(s State) uint32 {
-	if s.Trust != nil || len(s.Snapshot.Config.Owners) > 0 || len(s.Keys[GitKeys].Keys) > 0 || s.Snapshot.Config.HasSealedCredentials() {
+	if s.Trust != nil || s.SiteDrain.Phase != SiteServing || len(s.Snapshot.Config.Owners) > 0 || len(s.Keys[GitKeys].Keys) > 0 || s.Snapshot.Config.HasSealedCredentials() {
 		return snapshotFormat
 	}
 	return previousFormat

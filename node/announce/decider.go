@@ -27,6 +27,7 @@ type Facts struct {
 	Canaries map[string]string // the node that runs a trial alone, by owner
 
 	Stopping, Draining bool
+	SiteDrained        bool
 
 	TakingOver bool      // during an upgrade: the old process still accepts connections
 	Inherited  []string  // the VIPs that the old process announced
@@ -100,6 +101,9 @@ func (d *Decider) NoteRestart() { d.absence.restarted.Store(true) }
 func (d *Decider) Step(f *Facts, now time.Time) {
 	s, vips := newSnapshot(f), f.Running.Snapshot.Config.VIPs
 	d.shortfalls, s.starting = s.shortage.told, now.Before(f.Started.Add(ownersPatience))
+	if f.SiteDrained {
+		d.shortfalls.Add(toldDrained)
+	}
 	if len(f.Others) == 0 && len(s.shortage.missed) > 0 {
 		sessions := f.Sessions()
 		if len(sessions) > 0 && !slices.ContainsFunc(sessions, func(s bgp.SessionStatus) bool { return s.Established }) {
@@ -127,7 +131,7 @@ func (d *Decider) Addresses() map[netip.Addr]Gate { return d.current.addresses }
 // IsOpen reports whether the gate of an address is open.
 func (d *Decider) IsOpen(a netip.Addr) bool { return d.current.addresses[a].Open }
 
-// Shortfalls returns what this node's pools lacked at the last step, for its heartbeats.
+// Shortfalls returns what this node's pools lacked at the last step, and its ranks, for its heartbeats.
 func (d *Decider) Shortfalls() member.Shortfalls { return d.shortfalls }
 
 // Deadlines returns the times at which the gates must be judged again even if no event comes. started is Facts.Started.
@@ -137,7 +141,7 @@ func (d *Decider) Deadlines(started time.Time) []time.Time {
 		out = append(out, g.NextCheck(), g.yieldAt)
 	}
 	for _, g := range d.alone.addresses {
-		out = append(out, g.NextCheck(), g.yieldAt)
+		out = append(out, g.NextCheck(), g.yieldAt, g.standing.until)
 	}
 	return out
 }

@@ -36,7 +36,12 @@ type Gate struct {
 	Reasons []Reason  // These say why the gate is closed. The slice is empty exactly when the gate is open.
 	// Overruled are the faults in spite of which the gate is open, because of FailOpen.
 	Overruled []Reason
+	// Rank is how the address is announced while the gate is open, and Demotion the reason for a rank below RankStandby.
+	// The gate of a whole VIP has the worst rank of its open addresses.
+	Rank     Rank
+	Demotion Reason
 
+	standing  standing
 	holdDown  time.Duration // the last hold-down; the next one is twice as long if it comes soon
 	serving   bool          // the hold-down must pass before the gate opens again
 	lastFault time.Time
@@ -84,7 +89,7 @@ func (g Gate) Step(o Observation, now time.Time) Gate {
 	if len(found.reasons) > 0 && !overruled {
 		next.wellSince, next.excused = time.Time{}, time.Time{}
 		if g.Open && found.failure {
-			next.holdDown, next.serving = nextHoldDown(g, now), true
+			next.holdDown, next.serving = nextHoldDown(g.holdDown, g.lastFault, now), true
 			next.lastFault = now
 		}
 		next.yielded = o.Better != "" || g.yields() && !found.failure
@@ -166,11 +171,11 @@ func (g Gate) close(reasons []Reason, now time.Time) Gate {
 	return g
 }
 
-func nextHoldDown(g Gate, now time.Time) time.Duration {
-	if g.lastFault.IsZero() || now.Sub(g.lastFault) > holdDownMemory {
+func nextHoldDown(last time.Duration, lastFault, now time.Time) time.Duration {
+	if lastFault.IsZero() || now.Sub(lastFault) > holdDownMemory {
 		return HoldDownMin
 	}
-	return min(max(2*g.holdDown, HoldDownMin), HoldDownMax)
+	return min(max(2*last, HoldDownMin), HoldDownMax)
 }
 
 // closeFor returns the gate closed for one reason.

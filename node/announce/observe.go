@@ -21,7 +21,9 @@ func (d *Decider) moveApart(v config.VIP, s *snapshot, into map[netip.Addr]Gate,
 		o := s.observeAddress(shared, v, a)
 		d.weighOthers(&o, v, s, d.alone.addresses[a], now, func(m member.Meta) bool { return m.WellAt(v.Name, a) })
 		o.SteeringPending = s.steeringPending(now, o.OthersWell)
-		into[a] = d.alone.addresses[a].Step(o, now)
+		g := d.alone.addresses[a].Step(o, now)
+		d.rank(&g, d.alone.addresses[a], v, a, s, now)
+		into[a] = g
 	}
 	return sum(d.alone.vips[v.Name], v.Addresses, into, now)
 }
@@ -41,6 +43,9 @@ func sum(was Gate, addresses []netip.Addr, gates map[netip.Addr]Gate, now time.T
 	}
 	for _, a := range addresses {
 		g := gates[a]
+		if g.Open && g.Rank > is.Rank {
+			is.Rank, is.Demotion = g.Rank, g.Demotion
+		}
 		for _, reason := range g.Overruled {
 			add(&is.Overruled, reason)
 		}

@@ -47,6 +47,14 @@ const (
 	ReasonWithdrawing         ReasonCode = "withdrawing" // the router has not been told of the withdrawal yet
 )
 
+// These are the reasons why an address is announced with a worse rank.
+const (
+	ReasonSiteDegraded ReasonCode = "site_degraded"  // a pool lacks servers on all nodes
+	ReasonSiteDrained  ReasonCode = "site_drained"   // an operator has drained the site
+	ReasonSiteDown     ReasonCode = "site_down"      // the site can serve nothing at the address
+	ReasonSiteHoldDown ReasonCode = "site_hold_down" // the site works again, but not for long enough yet
+)
+
 // NotSelectedMessage is the message of ReasonNotSelected.
 const NotSelectedMessage = "the VIP's list of nodes does not include this node"
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pharos-lb/pharos/bgp"
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/node/announce"
 	"github.com/pharos-lb/pharos/node/nodefile"
 	"github.com/pharos-lb/pharos/node/plan"
 	"github.com/pharos-lb/pharos/node/uplink"
@@ -22,10 +23,12 @@ type advertiser struct {
 	speaker bgpSpeaker
 	logger  *slog.Logger
 	uplinks *uplink.Keeper
-	peering *uplink.Peering // nil: the node announces no address of its own
-	routes  *plan.RoutePlan // This has the routes of the running configuration. It is nil until they are computed.
-	last    *bgp.State      // the state that the speaker was last given; nil: it must be given again
-	err     error           // This says why the speaker did not accept the last state.
+	peering *uplink.Peering              // nil: the node announces no address of its own
+	routes  *plan.RoutePlan              // This has the routes of the running configuration. It is nil until they are computed.
+	ranks   map[netip.Addr]announce.Rank // see announce.Decider.Ranks
+	ranker  plan.Ranker
+	last    *bgp.State // the state that the speaker was last given; nil: it must be given again
+	err     error      // This says why the speaker did not accept the last state.
 }
 
 // state returns the state for the speaker in which the node announces those addresses of the running configuration for
@@ -42,7 +45,7 @@ func (a *advertiser) state(running *fsm.Desired, open func(netip.Addr) bool) (bg
 		}
 		a.routes = routes
 	}
-	return a.routes.Announced(open), nil
+	return a.ranker.Ranked(a.routes.Announced(open), a.ranks), nil
 }
 
 // update announces the open addresses, if that is a change. With leaving, the routes are the routers' last choice.

@@ -83,6 +83,7 @@ func withStateOf(running, newer fsm.Desired) fsm.Desired {
 	}
 	maps.Copy(servers, newer.Servers)
 	running.Servers, running.Keys, running.ACME, running.Denied = servers, newer.Keys, newer.ACME, newer.Denied
+	running.SiteDrain = newer.SiteDrain
 	if len(newer.Endpoints) > 0 {
 		running.Endpoints = fsm.MergedEndpoints(running.Endpoints, newer.Endpoints)
 	}

@@ -41,6 +41,7 @@ type Reconciler struct {
 	checks    *vipcheck.Checks
 	confirmer poolConfirmer
 	gates     announce.Decider
+	site      siteDrain
 
 	// Other goroutines use these fields too.
 	others        atomic.Pointer[func() []member.Meta] // see SetOthers
@@ -257,6 +258,9 @@ func (r *Reconciler) Run(ctx context.Context) error {
 // Offer gives the reconciler the state that the cluster wants. If several are offered before
 // the reconciler takes one, it takes the newest. Only one goroutine may call Offer at a time.
 func (r *Reconciler) Offer(desired fsm.Desired) {
+	if r.site.offer(&desired) {
+		defer r.Wake()
+	}
 	for {
 		select {
 		case r.latest <- desired:

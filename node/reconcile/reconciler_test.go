@@ -59,7 +59,9 @@ type fakes struct {
 	sessions  []bgp.SessionStatus
 	names     discovery.Resolver
 	summaries atomic.Int64
-	empty     []string // pools without a usable server
+	empty     []string    // pools without a usable server
+	routes    []bgp.Route // those of the first neighbor
+	dismissed map[string]bool
 	confirmed []string // pools that Confirm was called for
 }
 
@@ -95,6 +97,9 @@ func (s fakeSpeaker) Reconcile(_ context.Context, state bgp.State) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.announce = nil
+	if len(state.Neighbors) > 0 {
+		s.routes = state.Neighbors[0].Routes
+	}
 	for _, n := range state.Neighbors {
 		for _, r := range n.Routes {
 			s.announce = append(s.announce, r.Prefix)
@@ -147,6 +152,12 @@ func (f fakeProxy) BeginDrain(context.Context) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.note("begin drain")
+}
+
+func (f fakeProxy) Dismiss(_ context.Context, listeners map[string]bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.dismissed = listeners
 }
 
 func (fakeProxy) SetPathErrors(backend.PathErrors) {}

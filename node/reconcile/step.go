@@ -35,8 +35,9 @@ func (r *Reconciler) step(ctx context.Context) {
 		}
 		r.relocate(ctx, now)
 		r.forward(ctx, now)
+		r.followSite(ctx, now)
 		r.moveGates(now)
-		for _, t := range append(r.gates.Deadlines(r.started), r.trial.next(), r.postponed.until) {
+		for _, t := range append(r.gates.Deadlines(r.started), r.trial.next(), r.postponed.until, r.site.switched.Add(siteQuiet)) {
 			if t.After(now) && t.Before(next) {
 				next = t
 			}
@@ -111,7 +112,7 @@ func (r *Reconciler) moveGates(now time.Time) {
 	c := &r.running.Snapshot.Config
 	f := announce.Facts{
 		Self: r.self.Name, Started: r.started, Running: r.running, Revision: r.trial.of.Revision, Canaries: r.trial.of.Canaries(),
-		Stopping: r.stopping, Draining: r.draining, TakingOver: r.takingOver, Inherited: r.inherited, ProbeFrom: r.probeFrom,
+		Stopping: r.stopping, Draining: r.draining, SiteDrained: r.site.drained(now), TakingOver: r.takingOver, Inherited: r.inherited, ProbeFrom: r.probeFrom,
 		AddressErrors: r.loopback.errors, Proxy: r.proxy.Summary(), Checks: r.checks.Results(), Supplies: r.proxy.Supplies(),
 		SteeringStarts: r.steering != nil && !r.steering.Ready() && c.EffectiveSteering().On(),
 		Sessions:       r.bgp.speaker.Status, NotForwarded: r.kernel.notForwarded, Lag: r.proxy.Lag,
@@ -132,8 +133,13 @@ func (r *Reconciler) moveGates(now time.Time) {
 	f.Needs = r.confirmer.confirm(r.running, f.Supplies, f.Others)
 	before := r.gates.VIPs()
 	r.gates.Step(&f, now)
+	r.bgp.ranks = r.gates.Ranks()
 	for _, v := range c.VIPs {
-		if was, is := before[v.Name], r.gates.VIPs()[v.Name]; is.Open != was.Open || was.Since.IsZero() || !slices.Equal(announce.Codes(is.Overruled), announce.Codes(was.Overruled)) {
+		was, is := before[v.Name], r.gates.VIPs()[v.Name]
+		if is.Open && is.Rank != was.Rank {
+			r.logger.Info("the VIP's rank changed", "vip", v.Name, "rank", is.Rank.String(), "reason", is.Demotion.Code)
+		}
+		if is.Open != was.Open || was.Since.IsZero() || !slices.Equal(announce.Codes(is.Overruled), announce.Codes(was.Overruled)) {
 			r.logger.Info("readiness to announce the VIP changed", "vip", v.Name, "open", is.Open, "reasons", announce.Codes(is.Reasons), "overruled", announce.Codes(is.Overruled))
 		}
 	}

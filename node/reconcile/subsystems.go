@@ -44,6 +44,7 @@ type dataPlane interface {
 	Lag(pool string) time.Duration
 	Changes() <-chan struct{}
 	BeginDrain(ctx context.Context)
+	Dismiss(ctx context.Context, listeners map[string]bool)
 	// Lingering returns the number of connections that BeginDrain found open and that are
 	// still open.
 	Lingering() int
@@ -73,6 +74,7 @@ type arpHolder interface {
 // portFilter lists the methods of portfilter.Filter that the reconciler uses.
 type portFilter interface {
 	Allow(portfilter.Open)
+	Ignore(vips []netip.Addr, d time.Duration) error
 	Keep()
 	Trouble() error
 }

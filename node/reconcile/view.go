@@ -37,6 +37,7 @@ type View struct {
 	Peering        *uplink.Peering // The speaker has its routes in addition to Handed. nil: the node announces no address of its own.
 	Draining       bool
 	Drained        bool
+	SiteDrain      fsm.SitePhase
 	Warnings       []string
 
 	replaced chan struct{} // closed when a newer View is there
@@ -83,7 +84,7 @@ func (r *Reconciler) WaitRunning(ctx context.Context) error {
 
 func (r *Reconciler) publish() {
 	v := &View{
-		Draining: r.draining, Drained: r.drained, Failure: r.failure, OwnerFailures: r.parts.failures, Unbound: r.parts.ports.unbound, Warnings: r.parts.warnings(),
+		Draining: r.draining, Drained: r.drained, SiteDrain: r.site.Phase, Failure: r.failure, OwnerFailures: r.parts.failures, Unbound: r.parts.ports.unbound, Warnings: r.parts.warnings(),
 		Gates: r.gates.VIPs(), AddressGates: r.gates.Addresses(), Shortfalls: r.gates.Shortfalls(), Handed: r.bgp.last, Peering: r.bgp.peering, replaced: make(chan struct{}),
 	}
 	if r.running != nil {

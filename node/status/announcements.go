@@ -25,7 +25,8 @@ import (
 type announcement struct {
 	vip, neighbor string
 	route         bgp.Route // the route that is or would be announced; if there is none, only its prefix
-	announced     bool      // the router has the route
+	rank          string
+	announced     bool // the router has the route
 	// reasons say why the route is not announced, or will soon be withdrawn. The slice is empty if the route is announced. Other
 	// announcements may share the slice.
 	reasons []announce.Reason
@@ -103,11 +104,15 @@ func announcements(c config.Config, self nodefile.Config, gate func(vip string, 
 			if v.Mode != config.ModeBGP {
 				continue
 			}
+			ranks := make([]string, len(v.Addresses))
+			for i, a := range v.Addresses {
+				ranks[i] = rankName(&v, gate(v.Name, a))
+			}
 			for _, p := range to {
-				for _, a := range v.Addresses {
+				for i, a := range v.Addresses {
 					one := announcement{vip: v.Name, neighbor: p.Name}
 					if r := p.routes[plan.PrefixOf(a)]; r != nil {
-						one.route = *r
+						one.route, one.rank = *r, ranks[i]
 					} else {
 						one.route, one.reasons = withheld(p.Neighbor, v, self, a, gate)
 					}
@@ -262,6 +267,7 @@ func (a announcement) describeAttributes(out *pharosv1.Announcement, to *config.
 	if !r.NextHop.IsValid() {
 		return
 	}
+	out.Rank = a.rank
 	out.NextHop, out.Med, out.LocalPreference = words.nextHop.of(r.NextHop), r.MED, r.LocalPref
 	for _, c := range r.Communities {
 		out.Communities = append(out.Communities, formats.FormatCommunity(c))

@@ -48,7 +48,7 @@ func describe(v *reconcile.View, ps proxy.Status, sessions []bgp.SessionStatus) 
 // describeVIPs returns the part of describe that says whether the node is ready: what it runs, and
 // the state of its VIPs.
 func describeVIPs(v *reconcile.View, sessions []bgp.SessionStatus) *pharosv1.NodeStatusResponse {
-	out := &pharosv1.NodeStatusResponse{AppliedVersion: v.Version, Revision: v.Revision, Draining: v.Draining}
+	out := &pharosv1.NodeStatusResponse{AppliedVersion: v.Version, Revision: v.Revision, Draining: v.Draining, SiteDrain: string(v.SiteDrain)}
 	if v.Failure != nil {
 		out.ApplyError = v.Failure.Error()
 	}
@@ -83,6 +83,9 @@ func describeSession(s bgp.SessionStatus, neighbors []config.Neighbor) *pharosv1
 func describeVIP(vip config.VIP, g announce.Gate, sessions []bgp.SessionStatus, carriers map[netip.Addr][]int) *pharosv1.VIPStatus {
 	out := &pharosv1.VIPStatus{Name: vip.Name, Addresses: texts(vip.Addresses), Announcing: g.Open, Since: stamp(g.Since)}
 	out.Reasons = append(describeReasons(g.Reasons), describeReasons(g.Overruled)...)
+	if out.Rank = rankName(&vip, g); g.Open && g.Demotion.Code != "" {
+		out.RankReason = describeReasons([]announce.Reason{g.Demotion})[0]
+	}
 	var on []int
 	for _, a := range vip.Addresses {
 		on = append(on, carriers[a]...)
@@ -92,6 +95,14 @@ func describeVIP(vip config.VIP, g announce.Gate, sessions []bgp.SessionStatus, 
 		out.Neighbors = append(out.Neighbors, sessions[i].Neighbor)
 	}
 	return out
+}
+
+// rankName returns the rank with which a gate announces. It is empty where ranks play no part.
+func rankName(vip *config.VIP, g announce.Gate) string {
+	if !g.Open || vip.Site == "" && g.Rank == announce.RankActive {
+		return ""
+	}
+	return g.Rank.String()
 }
 
 func describeReasons(reasons []announce.Reason) []*pharosv1.Reason {

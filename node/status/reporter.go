@@ -14,6 +14,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/api/view"
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/lease/agent"
 	"github.com/pharos-lb/pharos/cluster/member"
 	"github.com/pharos-lb/pharos/cluster/security"
@@ -68,6 +69,9 @@ func (r *Reporter) Status(context.Context) *pharosv1.NodeStatusResponse {
 	older := r.Reconciler.RetiredWork()
 	out := r.statusWith(v, r.reported(older))
 	out.OldProcessConnections = int64(older.Connections)
+	if v.SiteDrain == fsm.SiteFinishing {
+		out.SiteLingering = int64(r.Proxy.Undismissed() + older.InFlight)
+	}
 	out.Certificates = r.certificatesOf(v)
 	withKernelCandidates(out, v.Config)
 	return withNames(out, v.Config, v.Desired.Servers, discovery.SourcesOf(r.Names, v.Desired, new(r.Store.State())))
@@ -167,7 +171,7 @@ func (r *Reporter) Metrics() metrics.Snapshot {
 	sessions, held := r.Speaker.Status(), r.Holder.Status()
 	s := metrics.Snapshot{
 		Version: r.Version, Applied: v.Version, Failing: v.Failure != nil || len(v.OwnerFailures) > 0, Draining: v.Draining, HasLeader: leader != "", Outdated: r.Store.Outdated() != nil,
-		VIPs: make(map[string]bool, len(v.Config.VIPs)), Sessions: sessions, Sender: r.Speaker.Sender(), Proxy: r.reported(r.Reconciler.RetiredWork()),
+		VIPs: make(map[string]bool, len(v.Config.VIPs)), Ranks: map[string]int{}, Sessions: sessions, Sender: r.Speaker.Sender(), Proxy: r.reported(r.Reconciler.RetiredWork()),
 		Held: held, Leases: r.Leases.Lateness(), Steering: r.Steering.Status(), Denied: r.Denylist.Dropped(), Forwarding: r.Forwarding.Status(),
 		Caches: cachesOf(v.Config, cache.Shared().Usage()), Firewalls: firewallsOf(v.Config, waf.Shared().Usage()),
 		Tracing: r.Traces.Status(), Kubernetes: view.Kubernetes(r.Store.State(), leader != "", config.Platform),
@@ -175,6 +179,9 @@ func (r *Reporter) Metrics() metrics.Snapshot {
 	}
 	for _, vip := range v.Config.VIPs {
 		s.VIPs[vip.Name] = announces(vip, sessions, held)
+		if g := v.Gates[vip.Name]; g.Open && vip.Mode == config.ModeBGP {
+			s.Ranks[vip.Name] = int(g.Rank)
+		}
 	}
 	return s
 }

@@ -79,6 +79,20 @@ func (f *Filter) Allow(open Open) {
 	f.update()
 }
 
+// Ignore drops the SYNs for some VIPs, so that clients send them again later. The kernel ends that after the time d, even
+// if the process dies. It does nothing while there is no table.
+func (f *Filter) Ignore(vips []netip.Addr, d time.Duration) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.written == nil || len(f.written.vips) == 0 {
+		return nil
+	}
+	if err := ignore(f.table, vips, d); err != nil {
+		return fmt.Errorf("change the nftables table inet %s: %w", f.table, err)
+	}
+	return nil
+}
+
 // Pause leaves the table to another process until Resume. The Filter still records what it is told.
 func (f *Filter) Pause() {
 	f.mu.Lock()

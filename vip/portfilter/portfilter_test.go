@@ -205,6 +205,28 @@ func TestAVIPAnswersOnlyOnOpenPorts(t *testing.T) {
 	}
 }
 
+func TestIgnoredClientsGetInByRepeatingTheirSYN(t *testing.T) {
+	n := newNetwork(t)
+	n.serve("80")
+	n.allow(TCP, 80)
+	four, six := sides[0].vip, sides[1].vip
+	if err := errors.Join(n.filter.Ignore([]netip.Addr{netip.MustParseAddr(four)}, 200*time.Millisecond), n.filter.Ignore([]netip.Addr{netip.MustParseAddr(six)}, time.Hour)); err != nil {
+		t.Fatal(err)
+	}
+	n.asClient(func() {
+		if err := exchange("tcp", four, "80", 0); err != nil {
+			t.Errorf("after the time: %v", err)
+		}
+		_, err := net.DialTimeout("tcp", net.JoinHostPort(six, "80"), 200*time.Millisecond)
+		if e, ok := errors.AsType[net.Error](err); !ok || !e.Timeout() {
+			t.Errorf("within the time: got %v, want no answer", err)
+		}
+	})
+	if err := exchange("tcp", six, "80", 0); err != nil {
+		t.Errorf("the node's own probe: %v", err)
+	}
+}
+
 func TestAllPortsOfOneProtocol(t *testing.T) {
 	n := newNetwork(t)
 	n.serve("22")

@@ -31,6 +31,7 @@ type family struct {
 	vips     *nftables.Set // VIP
 	ports    *nftables.Set // VIP . protocol . port
 	allPorts *nftables.Set // VIP . protocol
+	ignored  *nftables.Set // VIP; the kernel removes each after its timeout
 	asked    *nftables.Set // VIP . UDP port . remote address; the kernel fills it
 }
 
@@ -44,6 +45,8 @@ func families(t *nftables.Table) []*family {
 		f.vips = set("vips", address)
 		f.ports = set("ports", address, nftables.TypeInetProto, nftables.TypeInetService)
 		f.allPorts = set("all_ports", address, nftables.TypeInetProto)
+		f.ignored = set("ignored", address)
+		f.ignored.HasTimeout = true
 		f.asked = set("asked", address, nftables.TypeInetService, address)
 		f.asked.Dynamic, f.asked.HasTimeout, f.asked.Timeout = true, true, replyWithin
 		return f
@@ -82,6 +85,7 @@ func addRules(c *nftables.Conn, t *nftables.Table, all []*family) {
 		is := meta(expr.MetaKeyNFPROTO, expr.CmpOpEq, f.number)
 		source, destination := header(expr.PayloadBaseNetworkHeader, f.source, f.size), header(expr.PayloadBaseNetworkHeader, f.destination, f.size)
 
+		rule(input, is, tcp, in(f.ignored, destination), meta(expr.MetaKeyIIF, expr.CmpOpNeq, lo...), clause{&expr.Verdict{Kind: expr.VerdictDrop}})
 		rule(input, is, in(f.ports, destination, protocol, destinationPort), accept)
 		rule(input, is, in(f.vips, destination), clause{&expr.Verdict{Kind: expr.VerdictGoto, Chain: closed.Name}})
 

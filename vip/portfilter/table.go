@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"maps"
+	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/google/nftables"
 	"github.com/mdlayher/netlink"
@@ -50,10 +52,34 @@ func writeTable(name string, want *content) error {
 	return commit(name, want, false)
 }
 
+func connect() (*nftables.Conn, error) {
+	return nftables.New(nftables.WithSockOptions(func(socket *netlink.Conn) error { return socket.SetWriteBuffer(mostBytes) }))
+}
+
+// ignore puts addresses into the sets of a table that drop SYNs.
+func ignore(name string, vips []netip.Addr, d time.Duration) error {
+	c, err := connect()
+	if err != nil {
+		return err
+	}
+	for _, f := range families(&nftables.Table{Name: name, Family: nftables.TableFamilyINet}) {
+		var elements []nftables.SetElement
+		for _, a := range vips {
+			if f.has(a) {
+				elements = append(elements, nftables.SetElement{Key: a.AsSlice(), Timeout: d})
+			}
+		}
+		for some := range slices.Chunk(elements, mostElements) {
+			err = errors.Join(err, c.SetAddElements(f.ignored, some))
+		}
+	}
+	return errors.Join(err, c.Flush())
+}
+
 // commit writes a table. An update touches only the elements that differ, so that packets for the other ports always
 // find theirs, and replies to datagrams that were sent before still pass.
 func commit(name string, want *content, update bool) error {
-	c, err := nftables.New(nftables.WithSockOptions(func(socket *netlink.Conn) error { return socket.SetWriteBuffer(mostBytes) }))
+	c, err := connect()
 	if err != nil {
 		return err
 	}
@@ -71,7 +97,7 @@ func commit(name string, want *content, update bool) error {
 				return err
 			}
 		}
-		if err := c.AddSet(f.asked, nil); err != nil {
+		if err := errors.Join(c.AddSet(f.asked, nil), c.AddSet(f.ignored, nil)); err != nil {
 			return err
 		}
 	}

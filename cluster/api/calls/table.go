@@ -94,6 +94,14 @@ var All = []Call{
 		Name: "Undrain", Role: security.Operate, State: StateOptional, InHistory: true,
 		Advice: `"pharos member list" shows whether it was made`, Repeat: always, Routes: post("/v1/node:undrain"),
 	},
+	{
+		Name: "DrainSite", Role: security.Admin, CatchUp: true, InHistory: true,
+		Advice: `"pharos status" shows whether it was made`, Repeat: always, Routes: post("/v1/site:drain"),
+	},
+	{
+		Name: "UndrainSite", Role: security.Admin, CatchUp: true, InHistory: true,
+		Advice: `"pharos status" shows whether it was made`, Repeat: always, Routes: post("/v1/site:undrain"),
+	},
 	{Name: "ExplainRemoval", Role: security.View, State: StateOptional, CatchUp: true, Routes: get("/v1/removal:explain")},
 	{Name: "ListDenied", Role: security.View, CatchUp: true, Routes: get("/v1/denied")},
 	{

@@ -58,6 +58,9 @@ func vipCondition(vip *pharosv1.VIPStatus) condition {
 		return condition{"held by " + arp.GetHolder(), arp.GetMessage()}
 	}
 	if vip.GetAnnouncing() && len(vip.GetNeighbors()) > 0 {
+		if rank := vip.GetRank(); rank != "" {
+			return condition{"announced as " + rank, vip.GetRankReason().GetMessage()}
+		}
 		return condition{state: "announced"}
 	}
 	c := condition{state: "not announced"}

@@ -47,7 +47,7 @@ func repeatable(c fsm.Command) bool {
 		return true // see CreateToken
 	case c.BeginDrill != nil:
 		return true // the same id only extends the drill
-	case c.BeginRotation != nil, c.StepRotation != nil, c.Reseal != nil, c.ChangeAPIToken != nil, c.FollowRows != nil, c.Deny != nil, c.Allow != nil:
+	case c.BeginRotation != nil, c.StepRotation != nil, c.Reseal != nil, c.ChangeAPIToken != nil, c.FollowRows != nil, c.Deny != nil, c.Allow != nil, c.DrainSite != nil:
 		return true
 	default:
 		return false

@@ -49,6 +49,8 @@ const (
 	Control_RevokeAPIToken_FullMethodName   = "/pharos.v1.Control/RevokeAPIToken"
 	Control_Drain_FullMethodName            = "/pharos.v1.Control/Drain"
 	Control_Undrain_FullMethodName          = "/pharos.v1.Control/Undrain"
+	Control_DrainSite_FullMethodName        = "/pharos.v1.Control/DrainSite"
+	Control_UndrainSite_FullMethodName      = "/pharos.v1.Control/UndrainSite"
 	Control_ExplainRemoval_FullMethodName   = "/pharos.v1.Control/ExplainRemoval"
 	Control_ListServers_FullMethodName      = "/pharos.v1.Control/ListServers"
 	Control_OperateServers_FullMethodName   = "/pharos.v1.Control/OperateServers"
@@ -149,6 +151,11 @@ type ControlClient interface {
 	Drain(ctx context.Context, in *DrainRequest, opts ...grpc.CallOption) (*DrainResponse, error)
 	// Undrain reverses Drain. It returns at once. The node announces its VIPs again as soon as it is ready.
 	Undrain(ctx context.Context, in *UndrainRequest, opts ...grpc.CallOption) (*UndrainResponse, error)
+	// DrainSite lets requests finish on all nodes, and then makes them announce the VIPs with a worse rank, so that routers
+	// choose another site. It returns when no traffic arrives any more, or after 10 seconds. The listeners stay open.
+	DrainSite(ctx context.Context, in *DrainSiteRequest, opts ...grpc.CallOption) (*DrainSiteResponse, error)
+	// UndrainSite reverses DrainSite.
+	UndrainSite(ctx context.Context, in *UndrainSiteRequest, opts ...grpc.CallOption) (*UndrainSiteResponse, error)
 	// ExplainRemoval says what would be left if a node were drained, or servers were taken out. It applies the same rules as
 	// Drain and OperateServers, and changes nothing.
 	ExplainRemoval(ctx context.Context, in *ExplainRemovalRequest, opts ...grpc.CallOption) (*ExplainRemovalResponse, error)
@@ -510,6 +517,26 @@ func (c *controlClient) Undrain(ctx context.Context, in *UndrainRequest, opts ..
 	return out, nil
 }
 
+func (c *controlClient) DrainSite(ctx context.Context, in *DrainSiteRequest, opts ...grpc.CallOption) (*DrainSiteResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DrainSiteResponse)
+	err := c.cc.Invoke(ctx, Control_DrainSite_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) UndrainSite(ctx context.Context, in *UndrainSiteRequest, opts ...grpc.CallOption) (*UndrainSiteResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UndrainSiteResponse)
+	err := c.cc.Invoke(ctx, Control_UndrainSite_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *controlClient) ExplainRemoval(ctx context.Context, in *ExplainRemovalRequest, opts ...grpc.CallOption) (*ExplainRemovalResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ExplainRemovalResponse)
@@ -815,6 +842,11 @@ type ControlServer interface {
 	Drain(context.Context, *DrainRequest) (*DrainResponse, error)
 	// Undrain reverses Drain. It returns at once. The node announces its VIPs again as soon as it is ready.
 	Undrain(context.Context, *UndrainRequest) (*UndrainResponse, error)
+	// DrainSite lets requests finish on all nodes, and then makes them announce the VIPs with a worse rank, so that routers
+	// choose another site. It returns when no traffic arrives any more, or after 10 seconds. The listeners stay open.
+	DrainSite(context.Context, *DrainSiteRequest) (*DrainSiteResponse, error)
+	// UndrainSite reverses DrainSite.
+	UndrainSite(context.Context, *UndrainSiteRequest) (*UndrainSiteResponse, error)
 	// ExplainRemoval says what would be left if a node were drained, or servers were taken out. It applies the same rules as
 	// Drain and OperateServers, and changes nothing.
 	ExplainRemoval(context.Context, *ExplainRemovalRequest) (*ExplainRemovalResponse, error)
@@ -970,6 +1002,12 @@ func (UnimplementedControlServer) Drain(context.Context, *DrainRequest) (*DrainR
 }
 func (UnimplementedControlServer) Undrain(context.Context, *UndrainRequest) (*UndrainResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Undrain not implemented")
+}
+func (UnimplementedControlServer) DrainSite(context.Context, *DrainSiteRequest) (*DrainSiteResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DrainSite not implemented")
+}
+func (UnimplementedControlServer) UndrainSite(context.Context, *UndrainSiteRequest) (*UndrainSiteResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method UndrainSite not implemented")
 }
 func (UnimplementedControlServer) ExplainRemoval(context.Context, *ExplainRemovalRequest) (*ExplainRemovalResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ExplainRemoval not implemented")
@@ -1558,6 +1596,42 @@ func _Control_Undrain_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Control_DrainSite_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DrainSiteRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).DrainSite(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_DrainSite_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).DrainSite(ctx, req.(*DrainSiteRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_UndrainSite_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UndrainSiteRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).UndrainSite(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_UndrainSite_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).UndrainSite(ctx, req.(*UndrainSiteRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Control_ExplainRemoval_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ExplainRemovalRequest)
 	if err := dec(in); err != nil {
@@ -2086,6 +2160,14 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Undrain",
 			Handler:    _Control_Undrain_Handler,
+		},
+		{
+			MethodName: "DrainSite",
+			Handler:    _Control_DrainSite_Handler,
+		},
+		{
+			MethodName: "UndrainSite",
+			Handler:    _Control_UndrainSite_Handler,
 		},
 		{
 			MethodName: "ExplainRemoval",

@@ -34,12 +34,18 @@ func (s Scope) Status(n *pharosv1.NodeStatusResponse) *pharosv1.NodeStatusRespon
 const anyNeighbor = "(hidden)"
 
 func (s Scope) vip(v *pharosv1.VIPStatus) *pharosv1.VIPStatus {
-	out := &pharosv1.VIPStatus{Name: v.GetName(), Addresses: v.GetAddresses(), Announcing: v.GetAnnouncing(), Since: v.GetSince()}
+	out := &pharosv1.VIPStatus{Name: v.GetName(), Addresses: v.GetAddresses(), Announcing: v.GetAnnouncing(), Since: v.GetSince(), Rank: v.GetRank()}
+	reason := func(r *pharosv1.Reason) *pharosv1.Reason {
+		return &pharosv1.Reason{Code: r.GetCode(), Message: s.Reason(r.GetCode(), r.GetMessage()), Since: r.GetSince()}
+	}
+	if r := v.GetRankReason(); r != nil {
+		out.RankReason = reason(r)
+	}
 	if len(v.GetNeighbors()) > 0 {
 		out.Neighbors = []string{anyNeighbor}
 	}
 	for _, r := range v.GetReasons() {
-		out.Reasons = append(out.Reasons, &pharosv1.Reason{Code: r.GetCode(), Message: s.Reason(r.GetCode(), r.GetMessage()), Since: r.GetSince()})
+		out.Reasons = append(out.Reasons, reason(r))
 	}
 	if a := v.GetArp(); a != nil {
 		out.Arp = &pharosv1.ARPStatus{Held: a.GetHeld(), Holder: a.GetHolder(), Code: a.GetCode(), Message: a.GetCode(), Since: a.GetSince()}

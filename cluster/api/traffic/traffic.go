@@ -3,11 +3,13 @@
 package traffic
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/pharos-lb/pharos/cluster/api/apierr"
 	"github.com/pharos-lb/pharos/cluster/api/auditing"
@@ -34,19 +36,25 @@ const (
 	maxDrain     = 24 * time.Hour
 )
 
+// drainDeadline returns the deadline of a request, even if it is invalid.
+func drainDeadline(d *durationpb.Duration) (time.Duration, error) {
+	if d == nil {
+		return defaultDrain, nil
+	}
+	deadline := d.AsDuration()
+	if deadline < 0 || deadline > maxDrain {
+		return deadline, status.Errorf(codes.InvalidArgument, "the drain deadline %v is invalid: it must be 0s to %v", deadline, maxDrain)
+	}
+	return deadline, nil
+}
+
 // Drain implements pharosv1.ControlServer.
 func (s *Service) Drain(ctx context.Context, request *pharosv1.DrainRequest) (response *pharosv1.DrainResponse, err error) {
-	deadline := defaultDrain
-	if d := request.GetDeadline(); d != nil {
-		deadline = d.AsDuration()
-	}
+	deadline, err := drainDeadline(request.GetDeadline())
 	defer func() {
 		s.Auditor.LogChange(ctx, "drain", err, "deadline", deadline, "finished", response.GetFinished(), "cut", response.GetCut(), "force", request.GetForce())
 	}()
-	if deadline < 0 || deadline > maxDrain {
-		return nil, status.Errorf(codes.InvalidArgument, "the drain deadline %v is invalid: it must be 0s to %v", deadline, maxDrain)
-	}
-	if err := calls.CheckComment(request.GetComment()); err != nil {
+	if err := cmp.Or(err, calls.CheckComment(request.GetComment())); err != nil {
 		return nil, err
 	}
 	// This is marked before the others are asked, so that two nodes cannot count on each other.

@@ -26,6 +26,7 @@ var (
 	kubernetesServices = describe("kubernetes_services", "Services of type LoadBalancer by state: served (has an address) or pending (waits for one).", "kubernetes", "state")
 
 	vipAnnounced = describe("vip_announced", "1 while this node announces the VIP.", "vip")
+	vipRank      = describe("vip_rank", "Rank with which this node announces the VIP: 0 active, 1 standby, 2 degraded, 3 degraded standby, 4 drained, 5 down.", "vip")
 	vipHeld      = describe("vip_held", "1 while this node answers for the VIP by ARP or NDP.", "vip")
 	vipTaken     = describe("vip_transitions_total", "Times that this node became the holder of the VIP.", "vip")
 	vipConflicts = describe("vip_conflicts_total", "Times that another machine claimed the VIP while this node held it.", "vip")
@@ -118,6 +119,9 @@ func (c *page) node(s *Snapshot) {
 	}
 	for _, vip := range sorted(s.VIPs) {
 		c.flag(vipAnnounced, s.VIPs[vip], vip)
+	}
+	for _, vip := range sorted(s.Ranks) {
+		c.gauge(vipRank, float64(s.Ranks[vip]), vip)
 	}
 	for _, v := range s.Held {
 		c.flag(vipHeld, v.Held, v.VIP)

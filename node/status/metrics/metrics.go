@@ -36,6 +36,7 @@ type Snapshot struct {
 	HasLeader  bool            // the cluster has a Raft leader
 	Outdated   bool            // the cluster's log has entries that this version cannot read
 	VIPs       map[string]bool // A VIP maps to true if the node announces it to a router or, in ARP mode, holds it.
+	Ranks      map[string]int  // by VIP, for those that the node announces by BGP
 	Sessions   []bgp.SessionStatus
 	Kubernetes []*pharosv1.KubernetesStatus
 	Sender     bfd.Sender // statistics of the BFD packets that were sent

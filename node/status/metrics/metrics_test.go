@@ -41,6 +41,7 @@ func sample() Snapshot {
 	return Snapshot{
 		Kubernetes: []*pharosv1.KubernetesStatus{{Name: "prod", Current: true, Services: 12, Pending: 1}},
 		Version:    "v1", Applied: 7, Failing: true, HasLeader: true,
+		Ranks:    map[string]int{"web": 1},
 		VIPs:     map[string]bool{"web": true, "dns": false},
 		Sessions: []bgp.SessionStatus{{Neighbor: "tor1", Established: true, Flaps: 2, BFD: &bfd.Status{State: bfd.Up, Failures: 3}}},
 		Sender:   bfd.Sender{Priority: bfd.RealTime, Lateness: [9]uint64{90, 7, 0, 2, 0, 0, 0, 0, 1}, Sum: 250 * time.Millisecond, Max: 130 * time.Millisecond, Unsent: 4, Refused: 5},

@@ -55,11 +55,11 @@ func askMember(o *cli.Options, cmd *cobra.Command, name string, allowance time.D
 
 func newDrainCommand(o *cli.Options) *cobra.Command {
 	var deadline time.Duration
-	var temporary, force bool
+	var temporary, force, site bool
 	var comment string
 	cmd := &cobra.Command{
-		Use:   "drain NODE",
-		Short: "Take a node out of service and let in-flight requests finish",
+		Use:   "drain NODE | --site",
+		Short: "Take a node or the site out of service and let in-flight requests finish",
 		Long: `Take a node out of service in these steps:
 
 1. Ask HTTP clients to close their connections, and let requests finish.
@@ -72,12 +72,19 @@ deadline are cut, and counted. That includes those of old processes after an upg
 The node stays drained, even after a restart, until "pharos undrain".
 
 The drain is refused if no other node would announce one of the VIPs, or have a usable
-server in one of their pools.`,
-		Args:              cli.Args(1, 1, "the NODE's name"),
+server in one of their pools.
+
+With --site, all nodes let requests finish, and then announce the VIPs with a rank below
+that of any other site that can serve them. The listeners stay open. The command fails
+if traffic still arrives after 10 seconds. See "pharos docs sites".`,
+		Args:              nodeOrSite(&site, "force", "temporary"),
 		ValidArgsFunction: o.CompleteArgs(cli.NodeNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if deadline < 0 {
 				return cli.Usage(cmd, "--deadline %v: must be 0 or more", deadline)
+			}
+			if site {
+				return drainSite(o, cmd, &pharosv1.DrainSiteRequest{Deadline: durationpb.New(deadline), Comment: comment})
 			}
 			return askMember(o, cmd, args[0], deadline+cli.AnswerMargin, func(ctx context.Context, client *client.Client) error {
 				answer, err := client.Drain(ctx, &pharosv1.DrainRequest{Deadline: durationpb.New(deadline), Temporary: temporary, Force: force, Comment: comment})
@@ -100,6 +107,7 @@ server in one of their pools.`,
 		},
 	}
 	cmd.Flags().DurationVar(&deadline, "deadline", 30*time.Second, "how long to wait for in-flight requests and connections, at most 24h")
+	cmd.Flags().BoolVar(&site, "site", false, "move the traffic of the whole cluster to other sites")
 	cli.AddForceFlag(cmd, &force)
 	cli.AddCommentFlag(cmd, &comment)
 	cmd.Flags().BoolVar(&temporary, "temporary", false, "also end the drain when the node restarts or is upgraded")
@@ -109,13 +117,20 @@ server in one of their pools.`,
 
 func newUndrainCommand(o *cli.Options) *cobra.Command {
 	var request pharosv1.UndrainRequest
+	var site bool
 	cmd := &cobra.Command{
-		Use:               "undrain NODE",
-		Short:             "Bring a drained node back into service",
-		Long:              `Undo "pharos drain": the node opens its listeners and announces its VIPs again.`,
-		Args:              cli.Args(1, 1, "the NODE's name"),
+		Use:   "undrain NODE | --site",
+		Short: "Bring a drained node or site back into service",
+		Long: `Undo "pharos drain": the node opens its listeners and announces its VIPs again.
+
+With --site, the VIPs get their usual rank back. The connections that other sites have
+with the returning clients break.`,
+		Args:              nodeOrSite(&site, "only-temporary"),
 		ValidArgsFunction: o.CompleteArgs(cli.NodeNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if site {
+				return undrainSite(o, cmd, request.GetComment())
+			}
 			return askMember(o, cmd, args[0], 0, func(ctx context.Context, client *client.Client) error {
 				if _, err := client.Undrain(ctx, &request); err != nil {
 					return err
@@ -133,6 +148,7 @@ func newUndrainCommand(o *cli.Options) *cobra.Command {
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&site, "site", false, "end the drain of the whole cluster")
 	cli.AddCommentFlag(cmd, &request.Comment)
 	cmd.Flags().BoolVar(&request.OnlyTemporary, "only-temporary", false, "leave the node drained if somebody has drained it without --temporary")
 	cmd.Flags().Lookup("only-temporary").Hidden = true // It is for drills.

@@ -93,6 +93,7 @@ type announcementView struct {
 	Neighbor         string         `json:"neighbor"`
 	Interface        string         `json:"interface,omitempty"` // in ARP mode, in place of a neighbor
 	Announced        bool           `json:"announced"`
+	Rank             string         `json:"rank,omitempty"`
 	NextHop          string         `json:"next_hop,omitempty"`
 	ASPath           []uint32       `json:"as_path,omitempty"` // as the router sees it
 	MED              *uint32        `json:"med,omitempty"`
@@ -130,7 +131,7 @@ func announcementsOf(answer *pharosv1.RoutingResponse) announcementsView {
 			}
 			view.Announcements = append(view.Announcements, announcementView{
 				VIP: a.GetVip(), Prefix: a.GetPrefix(), Node: n.GetNode(), Neighbor: a.GetNeighbor(), Interface: a.GetInterface(), Announced: a.GetAnnounced(),
-				NextHop: a.GetNextHop(), ASPath: a.GetAsPath(), MED: a.Med, LocalPreference: a.LocalPreference,
+				Rank: a.GetRank(), NextHop: a.GetNextHop(), ASPath: a.GetAsPath(), MED: a.Med, LocalPreference: a.LocalPreference,
 				Communities: a.GetCommunities(), LargeCommunities: a.GetLargeCommunities(), Reasons: views.ReasonsOf(a.GetReasons()),
 			})
 		}
@@ -153,7 +154,7 @@ func (v announcementsView) table(w io.Writer) {
 		if a.Interface != "" {
 			to = "on " + a.Interface
 		}
-		cli.Row(w, cmp.Or(a.VIP, "(node)"), a.Prefix, a.Node, to, cli.YesNo(a.Announced), a.NextHop, a.asPath(), a.others(), strings.Join(why, "; "))
+		cli.Row(w, cmp.Or(a.VIP, "(node)"), a.Prefix, a.Node, to, views.Ranked(cli.YesNo(a.Announced), a.Rank), a.NextHop, a.asPath(), a.others(), strings.Join(why, "; "))
 	}
 	fmt.Fprintf(w, "%d of %d are announced.\n", announced, len(v.Announcements))
 	views.PrintUnasked(w, v.Unasked)

@@ -110,6 +110,9 @@ func historyTable(w io.Writer, view historyView) {
 // drainRow prints a drain or an undrain, which makes no version.
 func drainRow(w io.Writer, d views.Event) {
 	what := d.Action + " node " + d.Node
+	if verb, site := strings.CutSuffix(d.Action, "-site"); site {
+		what = verb + " the site"
+	}
 	if d.Outcome != "done" {
 		what += " (" + d.Outcome + ")"
 	}

@@ -59,6 +59,11 @@ func ExplainTable(w io.Writer, vip string, views []Explanation, now time.Time) {
 			announcing++
 			fmt.Fprintf(w, "%s: announces %s%s\n", v.Node, cli.List(v.VIP.told()), since(v.VIP.Since))
 			fmt.Fprintf(w, "    announced to %s\n", cli.List(v.VIP.Neighbors))
+			if r := v.VIP.RankReason; r != nil {
+				fmt.Fprintf(w, "    with rank %s, because of %s%s: %s\n", v.VIP.Rank, r.Code, age(r.Since, now), r.Message)
+			} else if v.VIP.Rank != "" {
+				fmt.Fprintf(w, "    with rank %s\n", v.VIP.Rank)
+			}
 			v.VIP.explainAddresses(w, now)
 			for _, r := range v.VIP.Reasons {
 				if v.VIP.explained(r) {

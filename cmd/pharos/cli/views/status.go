@@ -30,6 +30,8 @@ type VIP struct {
 	Since      *time.Time `json:"since,omitempty"`
 	Reasons    []Reason   `json:"reasons,omitempty"`
 	Neighbors  []string   `json:"neighbors,omitempty"`
+	Rank       string     `json:"rank,omitempty"` // among the sites that announce the VIP
+	RankReason *Reason    `json:"rank_reason,omitempty"`
 	ARP        *arpStatus `json:"arp,omitempty"` // only for a VIP in ARP mode
 	// open says that the node has no reason of its own not to announce the VIP.
 	open bool
@@ -169,7 +171,10 @@ func listenerOf(l *pharosv1.ListenerStatus) Listener {
 func vipOf(v *pharosv1.VIPStatus) VIP {
 	view := VIP{
 		Name: v.GetName(), Addresses: v.GetAddresses(), Announcing: v.GetAnnouncing(),
-		Since: cli.Timestamp(v.GetSince()), Neighbors: v.GetNeighbors(),
+		Since: cli.Timestamp(v.GetSince()), Neighbors: v.GetNeighbors(), Rank: v.GetRank(),
+	}
+	if r := v.GetRankReason(); r != nil {
+		view.RankReason = new(reasonOf(r))
 	}
 	view.Reasons, view.ARP = ReasonsOf(v.GetReasons()), arpOf(v.GetArp())
 	if view.open = view.Announcing; view.ARP == nil {

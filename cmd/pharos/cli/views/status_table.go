@@ -122,13 +122,21 @@ func (v Status) Table(w io.Writer) {
 // the VIPs that it holds, and the reason names the holder.
 func (v VIP) columns() []any {
 	if v.ARP == nil {
-		return []any{v.Name, cli.List(v.Addresses), v.announced(), v.since(), cli.List(v.Neighbors), firstReason(v)}
+		return []any{v.Name, cli.List(v.Addresses), Ranked(v.announced(), v.Rank), v.since(), cli.List(v.Neighbors), firstReason(v)}
 	}
 	reason := v.ARP.Message
 	if !v.Announcing && len(v.Reasons) > 0 {
 		reason = firstReason(v)
 	}
 	return []any{v.Name, cli.List(v.Addresses), cli.YesNo(v.ARP.Held), cli.Time(v.ARP.Since), "on " + v.ARP.where(), reason}
+}
+
+// Ranked adds a rank, if there is one, to a cell that says whether something is announced.
+func Ranked(announced, rank string) string {
+	if rank == "" || announced == cli.YesNo(false) {
+		return announced
+	}
+	return announced + " (" + rank + ")"
 }
 
 func sessionTable(w io.Writer, sessions []Session) {
@@ -145,6 +153,9 @@ func firstReason(v VIP) string {
 		for _, a := range v.AddressStatus {
 			v.Reasons = append(v.Reasons, a.Reasons...)
 		}
+	}
+	if v.RankReason != nil && v.Announcing {
+		v.Reasons = append([]Reason{*v.RankReason}, v.Reasons...)
 	}
 	switch n := len(v.Reasons); n {
 	case 0:

@@ -1,0 +1,40 @@
+package fsm
+
+import (
+	"errors"
+	"testing"
+)
+
+func TestPhasesOfASiteDrain(t *testing.T) {
+	s := New()
+	for i, step := range []struct {
+		ask, want SitePhase
+		revision  uint64
+		err       error
+	}{
+		{SiteDrained, SiteServing, 0, ErrInvalid}, // Somebody has undrained the site while its clients were finishing.
+		{"paused", SiteServing, 0, ErrInvalid},
+		{SiteFinishing, SiteFinishing, 1, nil},
+		{SiteDrained, SiteDrained, 2, nil},
+		{SiteFinishing, SiteDrained, 2, nil},
+		{SiteDrained, SiteDrained, 2, nil},
+		{SiteServing, SiteServing, 3, nil},
+	} {
+		var result Result
+		s, result = s.Apply(Command{DrainSite: &SiteDrain{Phase: step.ask}})
+		if s.SiteDrain.Phase != step.want || s.Revision != step.revision || !errors.Is(result.Err(), step.err) {
+			t.Fatalf("step %d: phase %q, revision %d, error %v", i, s.SiteDrain.Phase, s.Revision, result.Err())
+		}
+	}
+}
+
+func TestThePreviousReleaseCannotReadASiteDrain(t *testing.T) {
+	c := Command{DrainSite: &SiteDrain{Phase: SiteFinishing}}
+	if lacks, err := Lacks(Previous(), New(), c); err != nil || len(lacks) == 0 {
+		t.Errorf("the command: lacks %q, error %v", lacks, err)
+	}
+	drained, _ := New().Apply(c)
+	if lacks, err := LacksState(Previous(), drained); err != nil || len(lacks) == 0 {
+		t.Errorf("the state: lacks %q, error %v", lacks, err)
+	}
+}
