@@ -82,6 +82,7 @@ Judged: no new connection fails, and the site carries connections again. Sites s
 connection is reset if the router moves it to another site. It counts as cut instead of failed, but only if the
 recorded route changes prove it; --max-cut limits them.`,
 		Kind: SiteDrain, Sites: true, Holds: siteHeld, Inject: "drain", Revert: "undrain",
+		Patience: 3 * time.Second, // The site ignores SYNs around the switch, and clients repeat them after a second.
 		Limits: limitsOfAPlannedChange(),
 	}
 }

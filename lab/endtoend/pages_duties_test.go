@@ -32,6 +32,7 @@ var duties = []duty{
 	{"TestTheManualsLabs", "labs", ""},
 	{"TestTheManualsLabs", "routers", "bin/pharos "},
 	{"TestTheManualsLabs", "upgrade", "bin/pharos "},
+	{"TestTheManualsSites", "sites", ""},
 	{"TestTheManualsRecipes", "recipes", ""},
 	{"TestTheManualsRecipes", "recipes", "listeners:"},
 	{"TestTheManualsPipeline", "git", "pharos token create"},

@@ -37,7 +37,7 @@ func groups() []struct{ title, topics string } {
 	return []struct{ title, topics string }{
 		{"Getting started", "install concepts labs configuration git owners recipes"},
 		{"Traffic", "http tcp-udp pools access certificates waf forwarding kubernetes postgresql"},
-		{"Network", "routers arp"},
+		{"Network", "routers sites arp"},
 		{"Operation", "operations sizing monitoring logs dashboard upgrade upgrade-notes security drills campaign"},
 		{"Migration", "migration migration-import migration-haproxy migration-nginx migration-keepalived"},
 		{"Reference", "reference node-file metrics reasons api compatibility"},
