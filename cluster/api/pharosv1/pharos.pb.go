@@ -4319,6 +4319,8 @@ type NodeStatusResponse struct {
 	Certificates          []*CertificateStatus   `protobuf:"bytes,20,rep,name=certificates,proto3" json:"certificates,omitempty"`                                                   // the certificates of the configuration that this node runs
 	OldProcessConnections int64                  `protobuf:"varint,21,opt,name=old_process_connections,json=oldProcessConnections,proto3" json:"old_process_connections,omitempty"` // the part of connections that processes from before an upgrade still serve
 	Leaving               bool                   `protobuf:"varint,22,opt,name=leaving,proto3" json:"leaving,omitempty"`                                                            // a drain was requested or is in progress, so other nodes must not count on this one
+	SiteDrain             string                 `protobuf:"bytes,23,opt,name=site_drain,json=siteDrain,proto3" json:"site_drain,omitempty"`                                        // the phase of the site's drain on this node: finishing or drained; empty: there is none
+	SiteLingering         int64                  `protobuf:"varint,24,opt,name=site_lingering,json=siteLingering,proto3" json:"site_lingering,omitempty"`                           // while finishing: the requests and connections that the drain waits for
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -4505,6 +4507,20 @@ func (x *NodeStatusResponse) GetLeaving() bool {
 		return x.Leaving
 	}
 	return false
+}
+
+func (x *NodeStatusResponse) GetSiteDrain() string {
+	if x != nil {
+		return x.SiteDrain
+	}
+	return ""
+}
+
+func (x *NodeStatusResponse) GetSiteLingering() int64 {
+	if x != nil {
+		return x.SiteLingering
+	}
+	return 0
 }
 
 // CertificateStatus is the state of a certificate that listeners show to clients.
@@ -4985,11 +5001,13 @@ type VIPStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Addresses     []string               `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
-	Announcing    bool                   `protobuf:"varint,3,opt,name=announcing,proto3" json:"announcing,omitempty"` // the gate is open
-	Reasons       []*Reason              `protobuf:"bytes,4,rep,name=reasons,proto3" json:"reasons,omitempty"`        // the reasons against announcing; the node may announce in spite of them
-	Since         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`            // when the gate last opened or closed
-	Neighbors     []string               `protobuf:"bytes,6,rep,name=neighbors,proto3" json:"neighbors,omitempty"`    // established sessions that carry it
-	Arp           *ARPStatus             `protobuf:"bytes,7,opt,name=arp,proto3" json:"arp,omitempty"`                // set only for a VIP in mode arp
+	Announcing    bool                   `protobuf:"varint,3,opt,name=announcing,proto3" json:"announcing,omitempty"`                  // the gate is open
+	Reasons       []*Reason              `protobuf:"bytes,4,rep,name=reasons,proto3" json:"reasons,omitempty"`                         // the reasons against announcing; the node may announce in spite of them
+	Since         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`                             // when the gate last opened or closed
+	Neighbors     []string               `protobuf:"bytes,6,rep,name=neighbors,proto3" json:"neighbors,omitempty"`                     // established sessions that carry it
+	Arp           *ARPStatus             `protobuf:"bytes,7,opt,name=arp,proto3" json:"arp,omitempty"`                                 // set only for a VIP in mode arp
+	Rank          string                 `protobuf:"bytes,8,opt,name=rank,proto3" json:"rank,omitempty"`                               // active, standby, degraded, degraded standby, drained or down; empty for the best rank of a VIP without site
+	RankReason    *Reason                `protobuf:"bytes,9,opt,name=rank_reason,json=rankReason,proto3" json:"rank_reason,omitempty"` // why the rank is worse than the configured one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5069,6 +5087,20 @@ func (x *VIPStatus) GetNeighbors() []string {
 func (x *VIPStatus) GetArp() *ARPStatus {
 	if x != nil {
 		return x.Arp
+	}
+	return nil
+}
+
+func (x *VIPStatus) GetRank() string {
+	if x != nil {
+		return x.Rank
+	}
+	return ""
+}
+
+func (x *VIPStatus) GetRankReason() *Reason {
+	if x != nil {
+		return x.RankReason
 	}
 	return nil
 }
@@ -5504,6 +5536,7 @@ type Announcement struct {
 	// For a VIP in mode arp, this replaces the neighbor, and says where the node answers for the
 	// address. The field announced then says whether this node answers for it now.
 	Interface     string `protobuf:"bytes,12,opt,name=interface,proto3" json:"interface,omitempty"`
+	Rank          string `protobuf:"bytes,13,opt,name=rank,proto3" json:"rank,omitempty"` // as in VIPStatus
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5618,6 +5651,13 @@ func (x *Announcement) GetLargeCommunities() []string {
 func (x *Announcement) GetInterface() string {
 	if x != nil {
 		return x.Interface
+	}
+	return ""
+}
+
+func (x *Announcement) GetRank() string {
+	if x != nil {
+		return x.Rank
 	}
 	return ""
 }
@@ -8521,6 +8561,238 @@ func (*UndrainResponse) Descriptor() ([]byte, []int) {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{111}
 }
 
+type DrainSiteRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Deadline      *durationpb.Duration   `protobuf:"bytes,1,opt,name=deadline,proto3" json:"deadline,omitempty"` // how long requests and connections get to finish; default 30s
+	Comment       string                 `protobuf:"bytes,2,opt,name=comment,proto3" json:"comment,omitempty"`   // for the history: why
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrainSiteRequest) Reset() {
+	*x = DrainSiteRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrainSiteRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrainSiteRequest) ProtoMessage() {}
+
+func (x *DrainSiteRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrainSiteRequest.ProtoReflect.Descriptor instead.
+func (*DrainSiteRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{112}
+}
+
+func (x *DrainSiteRequest) GetDeadline() *durationpb.Duration {
+	if x != nil {
+		return x.Deadline
+	}
+	return nil
+}
+
+func (x *DrainSiteRequest) GetComment() string {
+	if x != nil {
+		return x.Comment
+	}
+	return ""
+}
+
+type DrainSiteResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Moved         bool                   `protobuf:"varint,1,opt,name=moved,proto3" json:"moved,omitempty"`                            // no traffic arrives any more
+	Idle          bool                   `protobuf:"varint,2,opt,name=idle,proto3" json:"idle,omitempty"`                              // none arrived during the whole drain, so another site may not exist
+	Unfinished    int64                  `protobuf:"varint,3,opt,name=unfinished,proto3" json:"unfinished,omitempty"`                  // requests and connections that were still open at the deadline
+	LingerTook    *durationpb.Duration   `protobuf:"bytes,4,opt,name=linger_took,json=lingerTook,proto3" json:"linger_took,omitempty"` // until the rank was lowered
+	Took          *durationpb.Duration   `protobuf:"bytes,5,opt,name=took,proto3" json:"took,omitempty"`
+	ArpVips       []string               `protobuf:"bytes,6,rep,name=arp_vips,json=arpVips,proto3" json:"arp_vips,omitempty"` // these are not affected
+	Unasked       []*Unasked             `protobuf:"bytes,7,rep,name=unasked,proto3" json:"unasked,omitempty"`                // the nodes that may have kept their rank
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrainSiteResponse) Reset() {
+	*x = DrainSiteResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrainSiteResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrainSiteResponse) ProtoMessage() {}
+
+func (x *DrainSiteResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrainSiteResponse.ProtoReflect.Descriptor instead.
+func (*DrainSiteResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{113}
+}
+
+func (x *DrainSiteResponse) GetMoved() bool {
+	if x != nil {
+		return x.Moved
+	}
+	return false
+}
+
+func (x *DrainSiteResponse) GetIdle() bool {
+	if x != nil {
+		return x.Idle
+	}
+	return false
+}
+
+func (x *DrainSiteResponse) GetUnfinished() int64 {
+	if x != nil {
+		return x.Unfinished
+	}
+	return 0
+}
+
+func (x *DrainSiteResponse) GetLingerTook() *durationpb.Duration {
+	if x != nil {
+		return x.LingerTook
+	}
+	return nil
+}
+
+func (x *DrainSiteResponse) GetTook() *durationpb.Duration {
+	if x != nil {
+		return x.Took
+	}
+	return nil
+}
+
+func (x *DrainSiteResponse) GetArpVips() []string {
+	if x != nil {
+		return x.ArpVips
+	}
+	return nil
+}
+
+func (x *DrainSiteResponse) GetUnasked() []*Unasked {
+	if x != nil {
+		return x.Unasked
+	}
+	return nil
+}
+
+type UndrainSiteRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Comment       string                 `protobuf:"bytes,1,opt,name=comment,proto3" json:"comment,omitempty"` // for the history: why
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UndrainSiteRequest) Reset() {
+	*x = UndrainSiteRequest{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UndrainSiteRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UndrainSiteRequest) ProtoMessage() {}
+
+func (x *UndrainSiteRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UndrainSiteRequest.ProtoReflect.Descriptor instead.
+func (*UndrainSiteRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{114}
+}
+
+func (x *UndrainSiteRequest) GetComment() string {
+	if x != nil {
+		return x.Comment
+	}
+	return ""
+}
+
+type UndrainSiteResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	WasDrained    bool                   `protobuf:"varint,1,opt,name=was_drained,json=wasDrained,proto3" json:"was_drained,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UndrainSiteResponse) Reset() {
+	*x = UndrainSiteResponse{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UndrainSiteResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UndrainSiteResponse) ProtoMessage() {}
+
+func (x *UndrainSiteResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UndrainSiteResponse.ProtoReflect.Descriptor instead.
+func (*UndrainSiteResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{115}
+}
+
+func (x *UndrainSiteResponse) GetWasDrained() bool {
+	if x != nil {
+		return x.WasDrained
+	}
+	return false
+}
+
 type RegisterRequest struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -8532,7 +8804,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8544,7 +8816,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8557,7 +8829,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{112}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *RegisterRequest) GetName() string {
@@ -8589,7 +8861,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8601,7 +8873,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8614,7 +8886,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{113}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{117}
 }
 
 type ListServersRequest struct {
@@ -8632,7 +8904,7 @@ type ListServersRequest struct {
 
 func (x *ListServersRequest) Reset() {
 	*x = ListServersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8644,7 +8916,7 @@ func (x *ListServersRequest) String() string {
 func (*ListServersRequest) ProtoMessage() {}
 
 func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8657,7 +8929,7 @@ func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersRequest.ProtoReflect.Descriptor instead.
 func (*ListServersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{114}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ListServersRequest) GetPool() string {
@@ -8707,7 +8979,7 @@ type ListServersResponse struct {
 
 func (x *ListServersResponse) Reset() {
 	*x = ListServersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8719,7 +8991,7 @@ func (x *ListServersResponse) String() string {
 func (*ListServersResponse) ProtoMessage() {}
 
 func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8732,7 +9004,7 @@ func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersResponse.ProtoReflect.Descriptor instead.
 func (*ListServersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{115}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ListServersResponse) GetServers() []*Server {
@@ -8784,7 +9056,7 @@ type Server struct {
 
 func (x *Server) Reset() {
 	*x = Server{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8796,7 +9068,7 @@ func (x *Server) String() string {
 func (*Server) ProtoMessage() {}
 
 func (x *Server) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8809,7 +9081,7 @@ func (x *Server) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Server.ProtoReflect.Descriptor instead.
 func (*Server) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{116}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Server) GetId() string {
@@ -8907,7 +9179,7 @@ type ServerOnNode struct {
 
 func (x *ServerOnNode) Reset() {
 	*x = ServerOnNode{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8919,7 +9191,7 @@ func (x *ServerOnNode) String() string {
 func (*ServerOnNode) ProtoMessage() {}
 
 func (x *ServerOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8932,7 +9204,7 @@ func (x *ServerOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerOnNode.ProtoReflect.Descriptor instead.
 func (*ServerOnNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{117}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ServerOnNode) GetNode() string {
@@ -8959,7 +9231,7 @@ type Unasked struct {
 
 func (x *Unasked) Reset() {
 	*x = Unasked{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8971,7 +9243,7 @@ func (x *Unasked) String() string {
 func (*Unasked) ProtoMessage() {}
 
 func (x *Unasked) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8984,7 +9256,7 @@ func (x *Unasked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unasked.ProtoReflect.Descriptor instead.
 func (*Unasked) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{118}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Unasked) GetNode() string {
@@ -9020,7 +9292,7 @@ type OperateServersRequest struct {
 
 func (x *OperateServersRequest) Reset() {
 	*x = OperateServersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9032,7 +9304,7 @@ func (x *OperateServersRequest) String() string {
 func (*OperateServersRequest) ProtoMessage() {}
 
 func (x *OperateServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9045,7 +9317,7 @@ func (x *OperateServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperateServersRequest.ProtoReflect.Descriptor instead.
 func (*OperateServersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{119}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *OperateServersRequest) GetServers() []string {
@@ -9139,7 +9411,7 @@ type OperateServersResponse struct {
 
 func (x *OperateServersResponse) Reset() {
 	*x = OperateServersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9151,7 +9423,7 @@ func (x *OperateServersResponse) String() string {
 func (*OperateServersResponse) ProtoMessage() {}
 
 func (x *OperateServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9164,7 +9436,7 @@ func (x *OperateServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperateServersResponse.ProtoReflect.Descriptor instead.
 func (*OperateServersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{120}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *OperateServersResponse) GetRevision() uint64 {
@@ -9220,7 +9492,7 @@ type UnhealthyServer struct {
 
 func (x *UnhealthyServer) Reset() {
 	*x = UnhealthyServer{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9232,7 +9504,7 @@ func (x *UnhealthyServer) String() string {
 func (*UnhealthyServer) ProtoMessage() {}
 
 func (x *UnhealthyServer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9245,7 +9517,7 @@ func (x *UnhealthyServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnhealthyServer.ProtoReflect.Descriptor instead.
 func (*UnhealthyServer) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{121}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *UnhealthyServer) GetServer() string {
@@ -9278,7 +9550,7 @@ type WaitAppliedRequest struct {
 
 func (x *WaitAppliedRequest) Reset() {
 	*x = WaitAppliedRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9290,7 +9562,7 @@ func (x *WaitAppliedRequest) String() string {
 func (*WaitAppliedRequest) ProtoMessage() {}
 
 func (x *WaitAppliedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9303,7 +9575,7 @@ func (x *WaitAppliedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitAppliedRequest.ProtoReflect.Descriptor instead.
 func (*WaitAppliedRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{122}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *WaitAppliedRequest) GetRevision() uint64 {
@@ -9325,7 +9597,7 @@ type WaitAppliedResponse struct {
 
 func (x *WaitAppliedResponse) Reset() {
 	*x = WaitAppliedResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9337,7 +9609,7 @@ func (x *WaitAppliedResponse) String() string {
 func (*WaitAppliedResponse) ProtoMessage() {}
 
 func (x *WaitAppliedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9350,7 +9622,7 @@ func (x *WaitAppliedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitAppliedResponse.ProtoReflect.Descriptor instead.
 func (*WaitAppliedResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{123}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *WaitAppliedResponse) GetApplyError() string {
@@ -9390,7 +9662,7 @@ type SubmitRequest struct {
 
 func (x *SubmitRequest) Reset() {
 	*x = SubmitRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9402,7 +9674,7 @@ func (x *SubmitRequest) String() string {
 func (*SubmitRequest) ProtoMessage() {}
 
 func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9415,7 +9687,7 @@ func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitRequest.ProtoReflect.Descriptor instead.
 func (*SubmitRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{124}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *SubmitRequest) GetCommand() []byte {
@@ -9435,7 +9707,7 @@ type SubmitResponse struct {
 
 func (x *SubmitResponse) Reset() {
 	*x = SubmitResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9447,7 +9719,7 @@ func (x *SubmitResponse) String() string {
 func (*SubmitResponse) ProtoMessage() {}
 
 func (x *SubmitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9460,7 +9732,7 @@ func (x *SubmitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitResponse.ProtoReflect.Descriptor instead.
 func (*SubmitResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{125}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *SubmitResponse) GetIndex() uint64 {
@@ -9485,7 +9757,7 @@ type BuildRequest struct {
 
 func (x *BuildRequest) Reset() {
 	*x = BuildRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9497,7 +9769,7 @@ func (x *BuildRequest) String() string {
 func (*BuildRequest) ProtoMessage() {}
 
 func (x *BuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9510,7 +9782,7 @@ func (x *BuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildRequest.ProtoReflect.Descriptor instead.
 func (*BuildRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{126}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{130}
 }
 
 type BuildResponse struct {
@@ -9522,7 +9794,7 @@ type BuildResponse struct {
 
 func (x *BuildResponse) Reset() {
 	*x = BuildResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9534,7 +9806,7 @@ func (x *BuildResponse) String() string {
 func (*BuildResponse) ProtoMessage() {}
 
 func (x *BuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9547,7 +9819,7 @@ func (x *BuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildResponse.ProtoReflect.Descriptor instead.
 func (*BuildResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{127}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *BuildResponse) GetReads() []string {
@@ -9567,7 +9839,7 @@ type StandingRequest struct {
 
 func (x *StandingRequest) Reset() {
 	*x = StandingRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9579,7 +9851,7 @@ func (x *StandingRequest) String() string {
 func (*StandingRequest) ProtoMessage() {}
 
 func (x *StandingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9592,7 +9864,7 @@ func (x *StandingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingRequest.ProtoReflect.Descriptor instead.
 func (*StandingRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{128}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *StandingRequest) GetTerm() uint64 {
@@ -9622,7 +9894,7 @@ type StandingResponse struct {
 
 func (x *StandingResponse) Reset() {
 	*x = StandingResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9634,7 +9906,7 @@ func (x *StandingResponse) String() string {
 func (*StandingResponse) ProtoMessage() {}
 
 func (x *StandingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9647,7 +9919,7 @@ func (x *StandingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingResponse.ProtoReflect.Descriptor instead.
 func (*StandingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{129}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *StandingResponse) GetLeftBehind() bool {
@@ -9681,7 +9953,7 @@ type KnownCertificates struct {
 
 func (x *KnownCertificates) Reset() {
 	*x = KnownCertificates{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9693,7 +9965,7 @@ func (x *KnownCertificates) String() string {
 func (*KnownCertificates) ProtoMessage() {}
 
 func (x *KnownCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9706,7 +9978,7 @@ func (x *KnownCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownCertificates.ProtoReflect.Descriptor instead.
 func (*KnownCertificates) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{130}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *KnownCertificates) GetNodes() map[string]string {
@@ -9731,7 +10003,7 @@ type ShareCertificatesRequest struct {
 
 func (x *ShareCertificatesRequest) Reset() {
 	*x = ShareCertificatesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9743,7 +10015,7 @@ func (x *ShareCertificatesRequest) String() string {
 func (*ShareCertificatesRequest) ProtoMessage() {}
 
 func (x *ShareCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9756,7 +10028,7 @@ func (x *ShareCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ShareCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{131}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{135}
 }
 
 type ShareCertificatesResponse struct {
@@ -9767,7 +10039,7 @@ type ShareCertificatesResponse struct {
 
 func (x *ShareCertificatesResponse) Reset() {
 	*x = ShareCertificatesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9779,7 +10051,7 @@ func (x *ShareCertificatesResponse) String() string {
 func (*ShareCertificatesResponse) ProtoMessage() {}
 
 func (x *ShareCertificatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9792,7 +10064,7 @@ func (x *ShareCertificatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareCertificatesResponse.ProtoReflect.Descriptor instead.
 func (*ShareCertificatesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{132}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{136}
 }
 
 type VouchRequest struct {
@@ -9806,7 +10078,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9818,7 +10090,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9831,7 +10103,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{133}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *VouchRequest) GetName() string {
@@ -9864,7 +10136,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9876,7 +10148,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9889,7 +10161,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{134}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *VouchResponse) GetMember() bool {
@@ -9910,7 +10182,7 @@ type ExpelRequest struct {
 
 func (x *ExpelRequest) Reset() {
 	*x = ExpelRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9922,7 +10194,7 @@ func (x *ExpelRequest) String() string {
 func (*ExpelRequest) ProtoMessage() {}
 
 func (x *ExpelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9935,7 +10207,7 @@ func (x *ExpelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpelRequest.ProtoReflect.Descriptor instead.
 func (*ExpelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{135}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ExpelRequest) GetName() string {
@@ -9968,7 +10240,7 @@ type ExpelResponse struct {
 
 func (x *ExpelResponse) Reset() {
 	*x = ExpelResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9980,7 +10252,7 @@ func (x *ExpelResponse) String() string {
 func (*ExpelResponse) ProtoMessage() {}
 
 func (x *ExpelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9993,7 +10265,7 @@ func (x *ExpelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpelResponse.ProtoReflect.Descriptor instead.
 func (*ExpelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{136}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ExpelResponse) GetVoteOnly() bool {
@@ -10017,7 +10289,7 @@ type DrillFault struct {
 
 func (x *DrillFault) Reset() {
 	*x = DrillFault{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10029,7 +10301,7 @@ func (x *DrillFault) String() string {
 func (*DrillFault) ProtoMessage() {}
 
 func (x *DrillFault) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10042,7 +10314,7 @@ func (x *DrillFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillFault.ProtoReflect.Descriptor instead.
 func (*DrillFault) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{137}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *DrillFault) GetKind() string {
@@ -10097,7 +10369,7 @@ type BeginDrillRequest struct {
 
 func (x *BeginDrillRequest) Reset() {
 	*x = BeginDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10109,7 +10381,7 @@ func (x *BeginDrillRequest) String() string {
 func (*BeginDrillRequest) ProtoMessage() {}
 
 func (x *BeginDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10122,7 +10394,7 @@ func (x *BeginDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginDrillRequest.ProtoReflect.Descriptor instead.
 func (*BeginDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{138}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *BeginDrillRequest) GetDrill() string {
@@ -10199,7 +10471,7 @@ type BeginDrillResponse struct {
 
 func (x *BeginDrillResponse) Reset() {
 	*x = BeginDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10211,7 +10483,7 @@ func (x *BeginDrillResponse) String() string {
 func (*BeginDrillResponse) ProtoMessage() {}
 
 func (x *BeginDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10224,7 +10496,7 @@ func (x *BeginDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginDrillResponse.ProtoReflect.Descriptor instead.
 func (*BeginDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{139}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *BeginDrillResponse) GetId() string {
@@ -10263,7 +10535,7 @@ type Guard struct {
 
 func (x *Guard) Reset() {
 	*x = Guard{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10275,7 +10547,7 @@ func (x *Guard) String() string {
 func (*Guard) ProtoMessage() {}
 
 func (x *Guard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10288,7 +10560,7 @@ func (x *Guard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guard.ProtoReflect.Descriptor instead.
 func (*Guard) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{140}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *Guard) GetCode() string {
@@ -10343,7 +10615,7 @@ type RenewDrillRequest struct {
 
 func (x *RenewDrillRequest) Reset() {
 	*x = RenewDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10355,7 +10627,7 @@ func (x *RenewDrillRequest) String() string {
 func (*RenewDrillRequest) ProtoMessage() {}
 
 func (x *RenewDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10368,7 +10640,7 @@ func (x *RenewDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDrillRequest.ProtoReflect.Descriptor instead.
 func (*RenewDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{141}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *RenewDrillRequest) GetId() string {
@@ -10394,7 +10666,7 @@ type RenewDrillResponse struct {
 
 func (x *RenewDrillResponse) Reset() {
 	*x = RenewDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10406,7 +10678,7 @@ func (x *RenewDrillResponse) String() string {
 func (*RenewDrillResponse) ProtoMessage() {}
 
 func (x *RenewDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10419,7 +10691,7 @@ func (x *RenewDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDrillResponse.ProtoReflect.Descriptor instead.
 func (*RenewDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{142}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *RenewDrillResponse) GetExpires() *timestamppb.Timestamp {
@@ -10438,7 +10710,7 @@ type EndDrillRequest struct {
 
 func (x *EndDrillRequest) Reset() {
 	*x = EndDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10450,7 +10722,7 @@ func (x *EndDrillRequest) String() string {
 func (*EndDrillRequest) ProtoMessage() {}
 
 func (x *EndDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10463,7 +10735,7 @@ func (x *EndDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndDrillRequest.ProtoReflect.Descriptor instead.
 func (*EndDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{143}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *EndDrillRequest) GetId() string {
@@ -10486,7 +10758,7 @@ type EndDrillResponse struct {
 
 func (x *EndDrillResponse) Reset() {
 	*x = EndDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10498,7 +10770,7 @@ func (x *EndDrillResponse) String() string {
 func (*EndDrillResponse) ProtoMessage() {}
 
 func (x *EndDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10511,7 +10783,7 @@ func (x *EndDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndDrillResponse.ProtoReflect.Descriptor instead.
 func (*EndDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{144}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *EndDrillResponse) GetDrill() string {
@@ -10560,7 +10832,7 @@ type InjectFaultRequest struct {
 
 func (x *InjectFaultRequest) Reset() {
 	*x = InjectFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10572,7 +10844,7 @@ func (x *InjectFaultRequest) String() string {
 func (*InjectFaultRequest) ProtoMessage() {}
 
 func (x *InjectFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10585,7 +10857,7 @@ func (x *InjectFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InjectFaultRequest.ProtoReflect.Descriptor instead.
 func (*InjectFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{145}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *InjectFaultRequest) GetDrill() string {
@@ -10620,7 +10892,7 @@ type RenewFaultRequest struct {
 
 func (x *RenewFaultRequest) Reset() {
 	*x = RenewFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10632,7 +10904,7 @@ func (x *RenewFaultRequest) String() string {
 func (*RenewFaultRequest) ProtoMessage() {}
 
 func (x *RenewFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10645,7 +10917,7 @@ func (x *RenewFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewFaultRequest.ProtoReflect.Descriptor instead.
 func (*RenewFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{146}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *RenewFaultRequest) GetDrill() string {
@@ -10679,7 +10951,7 @@ type RevertFaultRequest struct {
 
 func (x *RevertFaultRequest) Reset() {
 	*x = RevertFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10691,7 +10963,7 @@ func (x *RevertFaultRequest) String() string {
 func (*RevertFaultRequest) ProtoMessage() {}
 
 func (x *RevertFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10704,7 +10976,7 @@ func (x *RevertFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertFaultRequest.ProtoReflect.Descriptor instead.
 func (*RevertFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{147}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *RevertFaultRequest) GetDrill() string {
@@ -10730,7 +11002,7 @@ type ListFaultsRequest struct {
 
 func (x *ListFaultsRequest) Reset() {
 	*x = ListFaultsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10742,7 +11014,7 @@ func (x *ListFaultsRequest) String() string {
 func (*ListFaultsRequest) ProtoMessage() {}
 
 func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10755,7 +11027,7 @@ func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{148}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ListFaultsRequest) GetNode() string {
@@ -10779,7 +11051,7 @@ type ListFaultsResponse struct {
 
 func (x *ListFaultsResponse) Reset() {
 	*x = ListFaultsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10791,7 +11063,7 @@ func (x *ListFaultsResponse) String() string {
 func (*ListFaultsResponse) ProtoMessage() {}
 
 func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10804,7 +11076,7 @@ func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{149}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ListFaultsResponse) GetFaults() []*FaultStatus {
@@ -10872,7 +11144,7 @@ type FaultStatus struct {
 
 func (x *FaultStatus) Reset() {
 	*x = FaultStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10884,7 +11156,7 @@ func (x *FaultStatus) String() string {
 func (*FaultStatus) ProtoMessage() {}
 
 func (x *FaultStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10897,7 +11169,7 @@ func (x *FaultStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FaultStatus.ProtoReflect.Descriptor instead.
 func (*FaultStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{150}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *FaultStatus) GetNode() string {
@@ -11012,7 +11284,7 @@ type NodeFaultRequest struct {
 
 func (x *NodeFaultRequest) Reset() {
 	*x = NodeFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11024,7 +11296,7 @@ func (x *NodeFaultRequest) String() string {
 func (*NodeFaultRequest) ProtoMessage() {}
 
 func (x *NodeFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11037,7 +11309,7 @@ func (x *NodeFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFaultRequest.ProtoReflect.Descriptor instead.
 func (*NodeFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{151}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *NodeFaultRequest) GetInject() *InjectFaultRequest {
@@ -11088,7 +11360,7 @@ type DenyRequest struct {
 
 func (x *DenyRequest) Reset() {
 	*x = DenyRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11100,7 +11372,7 @@ func (x *DenyRequest) String() string {
 func (*DenyRequest) ProtoMessage() {}
 
 func (x *DenyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11113,7 +11385,7 @@ func (x *DenyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyRequest.ProtoReflect.Descriptor instead.
 func (*DenyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{152}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *DenyRequest) GetClients() []string {
@@ -11160,7 +11432,7 @@ type DenyResponse struct {
 
 func (x *DenyResponse) Reset() {
 	*x = DenyResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11172,7 +11444,7 @@ func (x *DenyResponse) String() string {
 func (*DenyResponse) ProtoMessage() {}
 
 func (x *DenyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11185,7 +11457,7 @@ func (x *DenyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyResponse.ProtoReflect.Descriptor instead.
 func (*DenyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{153}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *DenyResponse) GetDenials() []*Denial {
@@ -11204,7 +11476,7 @@ type AllowRequest struct {
 
 func (x *AllowRequest) Reset() {
 	*x = AllowRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11216,7 +11488,7 @@ func (x *AllowRequest) String() string {
 func (*AllowRequest) ProtoMessage() {}
 
 func (x *AllowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11229,7 +11501,7 @@ func (x *AllowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowRequest.ProtoReflect.Descriptor instead.
 func (*AllowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{154}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *AllowRequest) GetClients() []string {
@@ -11248,7 +11520,7 @@ type AllowResponse struct {
 
 func (x *AllowResponse) Reset() {
 	*x = AllowResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11260,7 +11532,7 @@ func (x *AllowResponse) String() string {
 func (*AllowResponse) ProtoMessage() {}
 
 func (x *AllowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11273,7 +11545,7 @@ func (x *AllowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowResponse.ProtoReflect.Descriptor instead.
 func (*AllowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{155}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *AllowResponse) GetEnded() []*Denial {
@@ -11291,7 +11563,7 @@ type ListDeniedRequest struct {
 
 func (x *ListDeniedRequest) Reset() {
 	*x = ListDeniedRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11303,7 +11575,7 @@ func (x *ListDeniedRequest) String() string {
 func (*ListDeniedRequest) ProtoMessage() {}
 
 func (x *ListDeniedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11316,7 +11588,7 @@ func (x *ListDeniedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeniedRequest.ProtoReflect.Descriptor instead.
 func (*ListDeniedRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{156}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{160}
 }
 
 type ListDeniedResponse struct {
@@ -11328,7 +11600,7 @@ type ListDeniedResponse struct {
 
 func (x *ListDeniedResponse) Reset() {
 	*x = ListDeniedResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11340,7 +11612,7 @@ func (x *ListDeniedResponse) String() string {
 func (*ListDeniedResponse) ProtoMessage() {}
 
 func (x *ListDeniedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11353,7 +11625,7 @@ func (x *ListDeniedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeniedResponse.ProtoReflect.Descriptor instead.
 func (*ListDeniedResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{157}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *ListDeniedResponse) GetDenials() []*Denial {
@@ -11378,7 +11650,7 @@ type Denial struct {
 
 func (x *Denial) Reset() {
 	*x = Denial{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11390,7 +11662,7 @@ func (x *Denial) String() string {
 func (*Denial) ProtoMessage() {}
 
 func (x *Denial) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11403,7 +11675,7 @@ func (x *Denial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denial.ProtoReflect.Descriptor instead.
 func (*Denial) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{158}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *Denial) GetClients() string {
@@ -11464,7 +11736,7 @@ type ConnectionsRequest struct {
 
 func (x *ConnectionsRequest) Reset() {
 	*x = ConnectionsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11476,7 +11748,7 @@ func (x *ConnectionsRequest) String() string {
 func (*ConnectionsRequest) ProtoMessage() {}
 
 func (x *ConnectionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11489,7 +11761,7 @@ func (x *ConnectionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionsRequest.ProtoReflect.Descriptor instead.
 func (*ConnectionsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{159}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ConnectionsRequest) GetClient() string {
@@ -11553,7 +11825,7 @@ type ConnectionsResponse struct {
 
 func (x *ConnectionsResponse) Reset() {
 	*x = ConnectionsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11565,7 +11837,7 @@ func (x *ConnectionsResponse) String() string {
 func (*ConnectionsResponse) ProtoMessage() {}
 
 func (x *ConnectionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11578,7 +11850,7 @@ func (x *ConnectionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionsResponse.ProtoReflect.Descriptor instead.
 func (*ConnectionsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{160}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ConnectionsResponse) GetConnections() []*Connection {
@@ -11636,7 +11908,7 @@ type Connection struct {
 
 func (x *Connection) Reset() {
 	*x = Connection{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11648,7 +11920,7 @@ func (x *Connection) String() string {
 func (*Connection) ProtoMessage() {}
 
 func (x *Connection) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11661,7 +11933,7 @@ func (x *Connection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Connection.ProtoReflect.Descriptor instead.
 func (*Connection) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{161}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *Connection) GetNode() string {
@@ -11796,7 +12068,7 @@ type UnlistedConnections struct {
 
 func (x *UnlistedConnections) Reset() {
 	*x = UnlistedConnections{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11808,7 +12080,7 @@ func (x *UnlistedConnections) String() string {
 func (*UnlistedConnections) ProtoMessage() {}
 
 func (x *UnlistedConnections) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11821,7 +12093,7 @@ func (x *UnlistedConnections) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlistedConnections.ProtoReflect.Descriptor instead.
 func (*UnlistedConnections) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{162}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *UnlistedConnections) GetNode() string {
@@ -11864,7 +12136,7 @@ type TopClientsRequest struct {
 
 func (x *TopClientsRequest) Reset() {
 	*x = TopClientsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11876,7 +12148,7 @@ func (x *TopClientsRequest) String() string {
 func (*TopClientsRequest) ProtoMessage() {}
 
 func (x *TopClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11889,7 +12161,7 @@ func (x *TopClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopClientsRequest.ProtoReflect.Descriptor instead.
 func (*TopClientsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{163}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *TopClientsRequest) GetNode() string {
@@ -11930,7 +12202,7 @@ type TopClientsResponse struct {
 
 func (x *TopClientsResponse) Reset() {
 	*x = TopClientsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11942,7 +12214,7 @@ func (x *TopClientsResponse) String() string {
 func (*TopClientsResponse) ProtoMessage() {}
 
 func (x *TopClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11955,7 +12227,7 @@ func (x *TopClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopClientsResponse.ProtoReflect.Descriptor instead.
 func (*TopClientsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{164}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *TopClientsResponse) GetClients() []*ClientLoad {
@@ -11981,7 +12253,7 @@ type NodeClientsResponse struct {
 
 func (x *NodeClientsResponse) Reset() {
 	*x = NodeClientsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11993,7 +12265,7 @@ func (x *NodeClientsResponse) String() string {
 func (*NodeClientsResponse) ProtoMessage() {}
 
 func (x *NodeClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12006,7 +12278,7 @@ func (x *NodeClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeClientsResponse.ProtoReflect.Descriptor instead.
 func (*NodeClientsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{165}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *NodeClientsResponse) GetClients() []*ClientLoad {
@@ -12031,7 +12303,7 @@ type ClientLoad struct {
 
 func (x *ClientLoad) Reset() {
 	*x = ClientLoad{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12043,7 +12315,7 @@ func (x *ClientLoad) String() string {
 func (*ClientLoad) ProtoMessage() {}
 
 func (x *ClientLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12056,7 +12328,7 @@ func (x *ClientLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientLoad.ProtoReflect.Descriptor instead.
 func (*ClientLoad) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{166}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ClientLoad) GetClient() string {
@@ -12122,7 +12394,7 @@ type ActivityRequest struct {
 
 func (x *ActivityRequest) Reset() {
 	*x = ActivityRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12134,7 +12406,7 @@ func (x *ActivityRequest) String() string {
 func (*ActivityRequest) ProtoMessage() {}
 
 func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12147,7 +12419,7 @@ func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityRequest.ProtoReflect.Descriptor instead.
 func (*ActivityRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{167}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ActivityRequest) GetNode() string {
@@ -12224,7 +12496,7 @@ type ActivityResponse struct {
 
 func (x *ActivityResponse) Reset() {
 	*x = ActivityResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12236,7 +12508,7 @@ func (x *ActivityResponse) String() string {
 func (*ActivityResponse) ProtoMessage() {}
 
 func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12249,7 +12521,7 @@ func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityResponse.ProtoReflect.Descriptor instead.
 func (*ActivityResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{168}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ActivityResponse) GetActivities() []*Activity {
@@ -12288,7 +12560,7 @@ type Activity struct {
 
 func (x *Activity) Reset() {
 	*x = Activity{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12300,7 +12572,7 @@ func (x *Activity) String() string {
 func (*Activity) ProtoMessage() {}
 
 func (x *Activity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12313,7 +12585,7 @@ func (x *Activity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Activity.ProtoReflect.Descriptor instead.
 func (*Activity) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{169}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *Activity) GetName() string {
@@ -12358,7 +12630,7 @@ type NodeFigures struct {
 
 func (x *NodeFigures) Reset() {
 	*x = NodeFigures{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12370,7 +12642,7 @@ func (x *NodeFigures) String() string {
 func (*NodeFigures) ProtoMessage() {}
 
 func (x *NodeFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12383,7 +12655,7 @@ func (x *NodeFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFigures.ProtoReflect.Descriptor instead.
 func (*NodeFigures) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{170}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *NodeFigures) GetNode() string {
@@ -12432,7 +12704,7 @@ type ActivityMoment struct {
 
 func (x *ActivityMoment) Reset() {
 	*x = ActivityMoment{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12444,7 +12716,7 @@ func (x *ActivityMoment) String() string {
 func (*ActivityMoment) ProtoMessage() {}
 
 func (x *ActivityMoment) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12457,7 +12729,7 @@ func (x *ActivityMoment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityMoment.ProtoReflect.Descriptor instead.
 func (*ActivityMoment) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{171}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *ActivityMoment) GetTime() *timestamppb.Timestamp {
@@ -12507,7 +12779,7 @@ type ActivityFigures struct {
 
 func (x *ActivityFigures) Reset() {
 	*x = ActivityFigures{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12519,7 +12791,7 @@ func (x *ActivityFigures) String() string {
 func (*ActivityFigures) ProtoMessage() {}
 
 func (x *ActivityFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12532,7 +12804,7 @@ func (x *ActivityFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityFigures.ProtoReflect.Descriptor instead.
 func (*ActivityFigures) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{172}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *ActivityFigures) GetRequests() float64 {
@@ -12624,7 +12896,7 @@ type NodeActivityResponse struct {
 
 func (x *NodeActivityResponse) Reset() {
 	*x = NodeActivityResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12636,7 +12908,7 @@ func (x *NodeActivityResponse) String() string {
 func (*NodeActivityResponse) ProtoMessage() {}
 
 func (x *NodeActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12649,7 +12921,7 @@ func (x *NodeActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivityResponse.ProtoReflect.Descriptor instead.
 func (*NodeActivityResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{173}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *NodeActivityResponse) GetLasted() *durationpb.Duration {
@@ -12690,7 +12962,7 @@ type ActivitySpan struct {
 
 func (x *ActivitySpan) Reset() {
 	*x = ActivitySpan{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12702,7 +12974,7 @@ func (x *ActivitySpan) String() string {
 func (*ActivitySpan) ProtoMessage() {}
 
 func (x *ActivitySpan) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12715,7 +12987,7 @@ func (x *ActivitySpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivitySpan.ProtoReflect.Descriptor instead.
 func (*ActivitySpan) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{174}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *ActivitySpan) GetTime() *timestamppb.Timestamp {
@@ -12747,7 +13019,7 @@ type NodeActivity struct {
 
 func (x *NodeActivity) Reset() {
 	*x = NodeActivity{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12759,7 +13031,7 @@ func (x *NodeActivity) String() string {
 func (*NodeActivity) ProtoMessage() {}
 
 func (x *NodeActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12772,7 +13044,7 @@ func (x *NodeActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivity.ProtoReflect.Descriptor instead.
 func (*NodeActivity) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{175}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *NodeActivity) GetName() string {
@@ -12840,7 +13112,7 @@ type ActivityCounts struct {
 
 func (x *ActivityCounts) Reset() {
 	*x = ActivityCounts{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12852,7 +13124,7 @@ func (x *ActivityCounts) String() string {
 func (*ActivityCounts) ProtoMessage() {}
 
 func (x *ActivityCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12865,7 +13137,7 @@ func (x *ActivityCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityCounts.ProtoReflect.Descriptor instead.
 func (*ActivityCounts) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{176}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *ActivityCounts) GetRequests() uint64 {
@@ -12934,7 +13206,7 @@ type ListCachesRequest struct {
 
 func (x *ListCachesRequest) Reset() {
 	*x = ListCachesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12946,7 +13218,7 @@ func (x *ListCachesRequest) String() string {
 func (*ListCachesRequest) ProtoMessage() {}
 
 func (x *ListCachesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12959,7 +13231,7 @@ func (x *ListCachesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCachesRequest.ProtoReflect.Descriptor instead.
 func (*ListCachesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{177}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *ListCachesRequest) GetNode() string {
@@ -12986,7 +13258,7 @@ type ListCachesResponse struct {
 
 func (x *ListCachesResponse) Reset() {
 	*x = ListCachesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12998,7 +13270,7 @@ func (x *ListCachesResponse) String() string {
 func (*ListCachesResponse) ProtoMessage() {}
 
 func (x *ListCachesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13011,7 +13283,7 @@ func (x *ListCachesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCachesResponse.ProtoReflect.Descriptor instead.
 func (*ListCachesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{178}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *ListCachesResponse) GetNodes() []*NodeCachesResponse {
@@ -13038,7 +13310,7 @@ type NodeCachesResponse struct {
 
 func (x *NodeCachesResponse) Reset() {
 	*x = NodeCachesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13050,7 +13322,7 @@ func (x *NodeCachesResponse) String() string {
 func (*NodeCachesResponse) ProtoMessage() {}
 
 func (x *NodeCachesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13063,7 +13335,7 @@ func (x *NodeCachesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCachesResponse.ProtoReflect.Descriptor instead.
 func (*NodeCachesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{179}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *NodeCachesResponse) GetNode() string {
@@ -13097,7 +13369,7 @@ type CacheStatus struct {
 
 func (x *CacheStatus) Reset() {
 	*x = CacheStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13109,7 +13381,7 @@ func (x *CacheStatus) String() string {
 func (*CacheStatus) ProtoMessage() {}
 
 func (x *CacheStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13122,7 +13394,7 @@ func (x *CacheStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheStatus.ProtoReflect.Descriptor instead.
 func (*CacheStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{180}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *CacheStatus) GetListener() string {
@@ -13179,7 +13451,7 @@ type WAFReportRequest struct {
 
 func (x *WAFReportRequest) Reset() {
 	*x = WAFReportRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13191,7 +13463,7 @@ func (x *WAFReportRequest) String() string {
 func (*WAFReportRequest) ProtoMessage() {}
 
 func (x *WAFReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13204,7 +13476,7 @@ func (x *WAFReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFReportRequest.ProtoReflect.Descriptor instead.
 func (*WAFReportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{181}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *WAFReportRequest) GetNode() string {
@@ -13238,7 +13510,7 @@ type WAFReportResponse struct {
 
 func (x *WAFReportResponse) Reset() {
 	*x = WAFReportResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13250,7 +13522,7 @@ func (x *WAFReportResponse) String() string {
 func (*WAFReportResponse) ProtoMessage() {}
 
 func (x *WAFReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13263,7 +13535,7 @@ func (x *WAFReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFReportResponse.ProtoReflect.Descriptor instead.
 func (*WAFReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{182}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *WAFReportResponse) GetNodes() []*NodeWAFReportResponse {
@@ -13291,7 +13563,7 @@ type NodeWAFReportResponse struct {
 
 func (x *NodeWAFReportResponse) Reset() {
 	*x = NodeWAFReportResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13303,7 +13575,7 @@ func (x *NodeWAFReportResponse) String() string {
 func (*NodeWAFReportResponse) ProtoMessage() {}
 
 func (x *NodeWAFReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13316,7 +13588,7 @@ func (x *NodeWAFReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeWAFReportResponse.ProtoReflect.Descriptor instead.
 func (*NodeWAFReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{183}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *NodeWAFReportResponse) GetNode() string {
@@ -13357,7 +13629,7 @@ type WAFFinding struct {
 
 func (x *WAFFinding) Reset() {
 	*x = WAFFinding{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13369,7 +13641,7 @@ func (x *WAFFinding) String() string {
 func (*WAFFinding) ProtoMessage() {}
 
 func (x *WAFFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13382,7 +13654,7 @@ func (x *WAFFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFFinding.ProtoReflect.Descriptor instead.
 func (*WAFFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{184}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *WAFFinding) GetListener() string {
@@ -13492,7 +13764,7 @@ type PurgeCacheRequest struct {
 
 func (x *PurgeCacheRequest) Reset() {
 	*x = PurgeCacheRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13504,7 +13776,7 @@ func (x *PurgeCacheRequest) String() string {
 func (*PurgeCacheRequest) ProtoMessage() {}
 
 func (x *PurgeCacheRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13517,7 +13789,7 @@ func (x *PurgeCacheRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeCacheRequest.ProtoReflect.Descriptor instead.
 func (*PurgeCacheRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{185}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *PurgeCacheRequest) GetListener() string {
@@ -13579,7 +13851,7 @@ type PurgeCacheResponse struct {
 
 func (x *PurgeCacheResponse) Reset() {
 	*x = PurgeCacheResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13591,7 +13863,7 @@ func (x *PurgeCacheResponse) String() string {
 func (*PurgeCacheResponse) ProtoMessage() {}
 
 func (x *PurgeCacheResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13604,7 +13876,7 @@ func (x *PurgeCacheResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeCacheResponse.ProtoReflect.Descriptor instead.
 func (*PurgeCacheResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{186}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *PurgeCacheResponse) GetNodes() []*NodePurgeResponse {
@@ -13632,7 +13904,7 @@ type NodePurgeResponse struct {
 
 func (x *NodePurgeResponse) Reset() {
 	*x = NodePurgeResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13644,7 +13916,7 @@ func (x *NodePurgeResponse) String() string {
 func (*NodePurgeResponse) ProtoMessage() {}
 
 func (x *NodePurgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13657,7 +13929,7 @@ func (x *NodePurgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePurgeResponse.ProtoReflect.Descriptor instead.
 func (*NodePurgeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{187}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *NodePurgeResponse) GetNode() string {
@@ -13699,7 +13971,7 @@ type ExplainPathRequest struct {
 
 func (x *ExplainPathRequest) Reset() {
 	*x = ExplainPathRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13711,7 +13983,7 @@ func (x *ExplainPathRequest) String() string {
 func (*ExplainPathRequest) ProtoMessage() {}
 
 func (x *ExplainPathRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13724,7 +13996,7 @@ func (x *ExplainPathRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPathRequest.ProtoReflect.Descriptor instead.
 func (*ExplainPathRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{188}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *ExplainPathRequest) GetUrl() string {
@@ -13786,7 +14058,7 @@ type ExplainPathResponse struct {
 
 func (x *ExplainPathResponse) Reset() {
 	*x = ExplainPathResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13798,7 +14070,7 @@ func (x *ExplainPathResponse) String() string {
 func (*ExplainPathResponse) ProtoMessage() {}
 
 func (x *ExplainPathResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13811,7 +14083,7 @@ func (x *ExplainPathResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPathResponse.ProtoReflect.Descriptor instead.
 func (*ExplainPathResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{189}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *ExplainPathResponse) GetNodes() []*PathExplanation {
@@ -13864,7 +14136,7 @@ type PathExplanation struct {
 
 func (x *PathExplanation) Reset() {
 	*x = PathExplanation{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13876,7 +14148,7 @@ func (x *PathExplanation) String() string {
 func (*PathExplanation) ProtoMessage() {}
 
 func (x *PathExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13889,7 +14161,7 @@ func (x *PathExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathExplanation.ProtoReflect.Descriptor instead.
 func (*PathExplanation) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{190}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *PathExplanation) GetNode() string {
@@ -14079,7 +14351,7 @@ type RouteLook struct {
 
 func (x *RouteLook) Reset() {
 	*x = RouteLook{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14091,7 +14363,7 @@ func (x *RouteLook) String() string {
 func (*RouteLook) ProtoMessage() {}
 
 func (x *RouteLook) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14104,7 +14376,7 @@ func (x *RouteLook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteLook.ProtoReflect.Descriptor instead.
 func (*RouteLook) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{191}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *RouteLook) GetRoute() string {
@@ -14141,7 +14413,7 @@ type StepLook struct {
 
 func (x *StepLook) Reset() {
 	*x = StepLook{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14153,7 +14425,7 @@ func (x *StepLook) String() string {
 func (*StepLook) ProtoMessage() {}
 
 func (x *StepLook) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14166,7 +14438,7 @@ func (x *StepLook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepLook.ProtoReflect.Descriptor instead.
 func (*StepLook) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{192}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *StepLook) GetStep() string {
@@ -14207,7 +14479,7 @@ type PathPool struct {
 
 func (x *PathPool) Reset() {
 	*x = PathPool{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14219,7 +14491,7 @@ func (x *PathPool) String() string {
 func (*PathPool) ProtoMessage() {}
 
 func (x *PathPool) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14232,7 +14504,7 @@ func (x *PathPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathPool.ProtoReflect.Descriptor instead.
 func (*PathPool) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{193}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *PathPool) GetPool() string {
@@ -14261,7 +14533,7 @@ type PathServer struct {
 
 func (x *PathServer) Reset() {
 	*x = PathServer{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14273,7 +14545,7 @@ func (x *PathServer) String() string {
 func (*PathServer) ProtoMessage() {}
 
 func (x *PathServer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14286,7 +14558,7 @@ func (x *PathServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathServer.ProtoReflect.Descriptor instead.
 func (*PathServer) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{194}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *PathServer) GetName() string {
@@ -14331,7 +14603,7 @@ type CompareRequestsRequest struct {
 
 func (x *CompareRequestsRequest) Reset() {
 	*x = CompareRequestsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14343,7 +14615,7 @@ func (x *CompareRequestsRequest) String() string {
 func (*CompareRequestsRequest) ProtoMessage() {}
 
 func (x *CompareRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14356,7 +14628,7 @@ func (x *CompareRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequestsRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{195}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *CompareRequestsRequest) GetFile() string {
@@ -14405,7 +14677,7 @@ type CompareRequestsResponse struct {
 
 func (x *CompareRequestsResponse) Reset() {
 	*x = CompareRequestsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[196]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14417,7 +14689,7 @@ func (x *CompareRequestsResponse) String() string {
 func (*CompareRequestsResponse) ProtoMessage() {}
 
 func (x *CompareRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[196]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14430,7 +14702,7 @@ func (x *CompareRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequestsResponse.ProtoReflect.Descriptor instead.
 func (*CompareRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{196}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *CompareRequestsResponse) GetMoves() []*RequestMove {
@@ -14472,7 +14744,7 @@ type RequestMove struct {
 
 func (x *RequestMove) Reset() {
 	*x = RequestMove{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[197]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14484,7 +14756,7 @@ func (x *RequestMove) String() string {
 func (*RequestMove) ProtoMessage() {}
 
 func (x *RequestMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[197]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14497,7 +14769,7 @@ func (x *RequestMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestMove.ProtoReflect.Descriptor instead.
 func (*RequestMove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{197}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *RequestMove) GetMethod() string {
@@ -14570,7 +14842,7 @@ type RequestDestination struct {
 
 func (x *RequestDestination) Reset() {
 	*x = RequestDestination{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[198]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14582,7 +14854,7 @@ func (x *RequestDestination) String() string {
 func (*RequestDestination) ProtoMessage() {}
 
 func (x *RequestDestination) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[198]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14595,7 +14867,7 @@ func (x *RequestDestination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestDestination.ProtoReflect.Descriptor instead.
 func (*RequestDestination) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{198}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *RequestDestination) GetListener() string {
@@ -14651,7 +14923,7 @@ type NodeRequestsRequest struct {
 
 func (x *NodeRequestsRequest) Reset() {
 	*x = NodeRequestsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[199]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14663,7 +14935,7 @@ func (x *NodeRequestsRequest) String() string {
 func (*NodeRequestsRequest) ProtoMessage() {}
 
 func (x *NodeRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[199]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14676,7 +14948,7 @@ func (x *NodeRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestsRequest.ProtoReflect.Descriptor instead.
 func (*NodeRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{199}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *NodeRequestsRequest) GetNode() string {
@@ -14710,7 +14982,7 @@ type NodeRequestsResponse struct {
 
 func (x *NodeRequestsResponse) Reset() {
 	*x = NodeRequestsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[200]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14722,7 +14994,7 @@ func (x *NodeRequestsResponse) String() string {
 func (*NodeRequestsResponse) ProtoMessage() {}
 
 func (x *NodeRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[200]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14735,7 +15007,7 @@ func (x *NodeRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestsResponse.ProtoReflect.Descriptor instead.
 func (*NodeRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{200}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *NodeRequestsResponse) GetMoves() []*RequestMove {
@@ -15142,7 +15414,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\acomment\x18\v \x01(\tR\acomment\x12\x14\n" +
 	"\x05owner\x18\f \x01(\tR\x05owner\")\n" +
 	"\x11NodeStatusRequest\x12\x14\n" +
-	"\x05brief\x18\x01 \x01(\bR\x05brief\"\xb8\a\n" +
+	"\x05brief\x18\x01 \x01(\bR\x05brief\"\xfe\a\n" +
 	"\x12NodeStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x10software_version\x18\x02 \x01(\tR\x0fsoftwareVersion\x124\n" +
@@ -15168,7 +15440,10 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x0eauthority_ends\x18\x13 \x01(\v2\x1a.google.protobuf.TimestampR\rauthorityEnds\x12@\n" +
 	"\fcertificates\x18\x14 \x03(\v2\x1c.pharos.v1.CertificateStatusR\fcertificates\x126\n" +
 	"\x17old_process_connections\x18\x15 \x01(\x03R\x15oldProcessConnections\x12\x18\n" +
-	"\aleaving\x18\x16 \x01(\bR\aleaving\"\xf9\x01\n" +
+	"\aleaving\x18\x16 \x01(\bR\aleaving\x12\x1d\n" +
+	"\n" +
+	"site_drain\x18\x17 \x01(\tR\tsiteDrain\x12%\n" +
+	"\x0esite_lingering\x18\x18 \x01(\x03R\rsiteLingering\"\xf9\x01\n" +
 	"\x11CertificateStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x14\n" +
@@ -15201,7 +15476,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x06Reason\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x120\n" +
-	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\x82\x02\n" +
+	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\xca\x02\n" +
 	"\tVIPStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x1e\n" +
@@ -15211,7 +15486,10 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\areasons\x18\x04 \x03(\v2\x11.pharos.v1.ReasonR\areasons\x120\n" +
 	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1c\n" +
 	"\tneighbors\x18\x06 \x03(\tR\tneighbors\x12&\n" +
-	"\x03arp\x18\a \x01(\v2\x14.pharos.v1.ARPStatusR\x03arp\"\xa2\x02\n" +
+	"\x03arp\x18\a \x01(\v2\x14.pharos.v1.ARPStatusR\x03arp\x12\x12\n" +
+	"\x04rank\x18\b \x01(\tR\x04rank\x122\n" +
+	"\vrank_reason\x18\t \x01(\v2\x11.pharos.v1.ReasonR\n" +
+	"rankReason\"\xa2\x02\n" +
 	"\tARPStatus\x12\x12\n" +
 	"\x04held\x18\x01 \x01(\bR\x04held\x12\x16\n" +
 	"\x06holder\x18\x02 \x01(\tR\x06holder\x12\x12\n" +
@@ -15253,7 +15531,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x06reason\x18\t \x01(\tR\x06reason\x12$\n" +
 	"\rdiscriminator\x18\n" +
 	" \x01(\rR\rdiscriminator\x121\n" +
-	"\x14remote_discriminator\x18\v \x01(\rR\x13remoteDiscriminator\"\xa4\x03\n" +
+	"\x14remote_discriminator\x18\v \x01(\rR\x13remoteDiscriminator\"\xb8\x03\n" +
 	"\fAnnouncement\x12\x10\n" +
 	"\x03vip\x18\x01 \x01(\tR\x03vip\x12\x1a\n" +
 	"\bneighbor\x18\x02 \x01(\tR\bneighbor\x12\x16\n" +
@@ -15267,7 +15545,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\vcommunities\x18\n" +
 	" \x03(\tR\vcommunities\x12+\n" +
 	"\x11large_communities\x18\v \x03(\tR\x10largeCommunities\x12\x1c\n" +
-	"\tinterface\x18\f \x01(\tR\tinterfaceB\x06\n" +
+	"\tinterface\x18\f \x01(\tR\tinterface\x12\x12\n" +
+	"\x04rank\x18\r \x01(\tR\x04rankB\x06\n" +
 	"\x04_medB\x13\n" +
 	"\x11_local_preference\"\xa4\x01\n" +
 	"\x0eRoutingRequest\x12\x12\n" +
@@ -15492,7 +15771,26 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x0eUndrainRequest\x12%\n" +
 	"\x0eonly_temporary\x18\x01 \x01(\bR\ronlyTemporary\x12\x18\n" +
 	"\acomment\x18\x02 \x01(\tR\acomment\"\x11\n" +
-	"\x0fUndrainResponse\"d\n" +
+	"\x0fUndrainResponse\"c\n" +
+	"\x10DrainSiteRequest\x125\n" +
+	"\bdeadline\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\bdeadline\x12\x18\n" +
+	"\acomment\x18\x02 \x01(\tR\acomment\"\x91\x02\n" +
+	"\x11DrainSiteResponse\x12\x14\n" +
+	"\x05moved\x18\x01 \x01(\bR\x05moved\x12\x12\n" +
+	"\x04idle\x18\x02 \x01(\bR\x04idle\x12\x1e\n" +
+	"\n" +
+	"unfinished\x18\x03 \x01(\x03R\n" +
+	"unfinished\x12:\n" +
+	"\vlinger_took\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"lingerTook\x12-\n" +
+	"\x04took\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x04took\x12\x19\n" +
+	"\barp_vips\x18\x06 \x03(\tR\aarpVips\x12,\n" +
+	"\aunasked\x18\a \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\".\n" +
+	"\x12UndrainSiteRequest\x12\x18\n" +
+	"\acomment\x18\x01 \x01(\tR\acomment\"6\n" +
+	"\x13UndrainSiteResponse\x12\x1f\n" +
+	"\vwas_drained\x18\x01 \x01(\bR\n" +
+	"wasDrained\"d\n" +
 	"\x0fRegisterRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12'\n" +
 	"\x0fcontrol_address\x18\x02 \x01(\tR\x0econtrolAddress\x12\x14\n" +
@@ -15998,7 +16296,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\"`\n" +
 	"\x14NodeRequestsResponse\x12,\n" +
 	"\x05moves\x18\x01 \x03(\v2\x16.pharos.v1.RequestMoveR\x05moves\x12\x1a\n" +
-	"\brequests\x18\x02 \x01(\x04R\brequests2\xf1\x1c\n" +
+	"\brequests\x18\x02 \x01(\x04R\brequests2\x87\x1e\n" +
 	"\aControl\x12:\n" +
 	"\x05Apply\x12\x17.pharos.v1.ApplyRequest\x1a\x18.pharos.v1.ApplyResponse\x126\n" +
 	"\x03Set\x12\x15.pharos.v1.SetRequest\x1a\x18.pharos.v1.ApplyResponse\x124\n" +
@@ -16028,7 +16326,9 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\rListAPITokens\x12\x1f.pharos.v1.ListAPITokensRequest\x1a .pharos.v1.ListAPITokensResponse\x12U\n" +
 	"\x0eRevokeAPIToken\x12 .pharos.v1.RevokeAPITokenRequest\x1a!.pharos.v1.RevokeAPITokenResponse\x12:\n" +
 	"\x05Drain\x12\x17.pharos.v1.DrainRequest\x1a\x18.pharos.v1.DrainResponse\x12@\n" +
-	"\aUndrain\x12\x19.pharos.v1.UndrainRequest\x1a\x1a.pharos.v1.UndrainResponse\x12U\n" +
+	"\aUndrain\x12\x19.pharos.v1.UndrainRequest\x1a\x1a.pharos.v1.UndrainResponse\x12F\n" +
+	"\tDrainSite\x12\x1b.pharos.v1.DrainSiteRequest\x1a\x1c.pharos.v1.DrainSiteResponse\x12L\n" +
+	"\vUndrainSite\x12\x1d.pharos.v1.UndrainSiteRequest\x1a\x1e.pharos.v1.UndrainSiteResponse\x12U\n" +
 	"\x0eExplainRemoval\x12 .pharos.v1.ExplainRemovalRequest\x1a!.pharos.v1.ExplainRemovalResponse\x12L\n" +
 	"\vListServers\x12\x1d.pharos.v1.ListServersRequest\x1a\x1e.pharos.v1.ListServersResponse\x12U\n" +
 	"\x0eOperateServers\x12 .pharos.v1.OperateServersRequest\x1a!.pharos.v1.OperateServersResponse\x12I\n" +
@@ -16100,7 +16400,7 @@ func file_cluster_api_pharosv1_pharos_proto_rawDescGZIP() []byte {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescData
 }
 
-var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 207)
+var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 211)
 var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
 	(*Fault)(nil),                     // 0: pharos.v1.Fault
 	(*Faults)(nil),                    // 1: pharos.v1.Faults
@@ -16214,162 +16514,166 @@ var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
 	(*ExplainRemovalResponse)(nil),    // 109: pharos.v1.ExplainRemovalResponse
 	(*UndrainRequest)(nil),            // 110: pharos.v1.UndrainRequest
 	(*UndrainResponse)(nil),           // 111: pharos.v1.UndrainResponse
-	(*RegisterRequest)(nil),           // 112: pharos.v1.RegisterRequest
-	(*RegisterResponse)(nil),          // 113: pharos.v1.RegisterResponse
-	(*ListServersRequest)(nil),        // 114: pharos.v1.ListServersRequest
-	(*ListServersResponse)(nil),       // 115: pharos.v1.ListServersResponse
-	(*Server)(nil),                    // 116: pharos.v1.Server
-	(*ServerOnNode)(nil),              // 117: pharos.v1.ServerOnNode
-	(*Unasked)(nil),                   // 118: pharos.v1.Unasked
-	(*OperateServersRequest)(nil),     // 119: pharos.v1.OperateServersRequest
-	(*OperateServersResponse)(nil),    // 120: pharos.v1.OperateServersResponse
-	(*UnhealthyServer)(nil),           // 121: pharos.v1.UnhealthyServer
-	(*WaitAppliedRequest)(nil),        // 122: pharos.v1.WaitAppliedRequest
-	(*WaitAppliedResponse)(nil),       // 123: pharos.v1.WaitAppliedResponse
-	(*SubmitRequest)(nil),             // 124: pharos.v1.SubmitRequest
-	(*SubmitResponse)(nil),            // 125: pharos.v1.SubmitResponse
-	(*BuildRequest)(nil),              // 126: pharos.v1.BuildRequest
-	(*BuildResponse)(nil),             // 127: pharos.v1.BuildResponse
-	(*StandingRequest)(nil),           // 128: pharos.v1.StandingRequest
-	(*StandingResponse)(nil),          // 129: pharos.v1.StandingResponse
-	(*KnownCertificates)(nil),         // 130: pharos.v1.KnownCertificates
-	(*ShareCertificatesRequest)(nil),  // 131: pharos.v1.ShareCertificatesRequest
-	(*ShareCertificatesResponse)(nil), // 132: pharos.v1.ShareCertificatesResponse
-	(*VouchRequest)(nil),              // 133: pharos.v1.VouchRequest
-	(*VouchResponse)(nil),             // 134: pharos.v1.VouchResponse
-	(*ExpelRequest)(nil),              // 135: pharos.v1.ExpelRequest
-	(*ExpelResponse)(nil),             // 136: pharos.v1.ExpelResponse
-	(*DrillFault)(nil),                // 137: pharos.v1.DrillFault
-	(*BeginDrillRequest)(nil),         // 138: pharos.v1.BeginDrillRequest
-	(*BeginDrillResponse)(nil),        // 139: pharos.v1.BeginDrillResponse
-	(*Guard)(nil),                     // 140: pharos.v1.Guard
-	(*RenewDrillRequest)(nil),         // 141: pharos.v1.RenewDrillRequest
-	(*RenewDrillResponse)(nil),        // 142: pharos.v1.RenewDrillResponse
-	(*EndDrillRequest)(nil),           // 143: pharos.v1.EndDrillRequest
-	(*EndDrillResponse)(nil),          // 144: pharos.v1.EndDrillResponse
-	(*InjectFaultRequest)(nil),        // 145: pharos.v1.InjectFaultRequest
-	(*RenewFaultRequest)(nil),         // 146: pharos.v1.RenewFaultRequest
-	(*RevertFaultRequest)(nil),        // 147: pharos.v1.RevertFaultRequest
-	(*ListFaultsRequest)(nil),         // 148: pharos.v1.ListFaultsRequest
-	(*ListFaultsResponse)(nil),        // 149: pharos.v1.ListFaultsResponse
-	(*FaultStatus)(nil),               // 150: pharos.v1.FaultStatus
-	(*NodeFaultRequest)(nil),          // 151: pharos.v1.NodeFaultRequest
-	(*DenyRequest)(nil),               // 152: pharos.v1.DenyRequest
-	(*DenyResponse)(nil),              // 153: pharos.v1.DenyResponse
-	(*AllowRequest)(nil),              // 154: pharos.v1.AllowRequest
-	(*AllowResponse)(nil),             // 155: pharos.v1.AllowResponse
-	(*ListDeniedRequest)(nil),         // 156: pharos.v1.ListDeniedRequest
-	(*ListDeniedResponse)(nil),        // 157: pharos.v1.ListDeniedResponse
-	(*Denial)(nil),                    // 158: pharos.v1.Denial
-	(*ConnectionsRequest)(nil),        // 159: pharos.v1.ConnectionsRequest
-	(*ConnectionsResponse)(nil),       // 160: pharos.v1.ConnectionsResponse
-	(*Connection)(nil),                // 161: pharos.v1.Connection
-	(*UnlistedConnections)(nil),       // 162: pharos.v1.UnlistedConnections
-	(*TopClientsRequest)(nil),         // 163: pharos.v1.TopClientsRequest
-	(*TopClientsResponse)(nil),        // 164: pharos.v1.TopClientsResponse
-	(*NodeClientsResponse)(nil),       // 165: pharos.v1.NodeClientsResponse
-	(*ClientLoad)(nil),                // 166: pharos.v1.ClientLoad
-	(*ActivityRequest)(nil),           // 167: pharos.v1.ActivityRequest
-	(*ActivityResponse)(nil),          // 168: pharos.v1.ActivityResponse
-	(*Activity)(nil),                  // 169: pharos.v1.Activity
-	(*NodeFigures)(nil),               // 170: pharos.v1.NodeFigures
-	(*ActivityMoment)(nil),            // 171: pharos.v1.ActivityMoment
-	(*ActivityFigures)(nil),           // 172: pharos.v1.ActivityFigures
-	(*NodeActivityResponse)(nil),      // 173: pharos.v1.NodeActivityResponse
-	(*ActivitySpan)(nil),              // 174: pharos.v1.ActivitySpan
-	(*NodeActivity)(nil),              // 175: pharos.v1.NodeActivity
-	(*ActivityCounts)(nil),            // 176: pharos.v1.ActivityCounts
-	(*ListCachesRequest)(nil),         // 177: pharos.v1.ListCachesRequest
-	(*ListCachesResponse)(nil),        // 178: pharos.v1.ListCachesResponse
-	(*NodeCachesResponse)(nil),        // 179: pharos.v1.NodeCachesResponse
-	(*CacheStatus)(nil),               // 180: pharos.v1.CacheStatus
-	(*WAFReportRequest)(nil),          // 181: pharos.v1.WAFReportRequest
-	(*WAFReportResponse)(nil),         // 182: pharos.v1.WAFReportResponse
-	(*NodeWAFReportResponse)(nil),     // 183: pharos.v1.NodeWAFReportResponse
-	(*WAFFinding)(nil),                // 184: pharos.v1.WAFFinding
-	(*PurgeCacheRequest)(nil),         // 185: pharos.v1.PurgeCacheRequest
-	(*PurgeCacheResponse)(nil),        // 186: pharos.v1.PurgeCacheResponse
-	(*NodePurgeResponse)(nil),         // 187: pharos.v1.NodePurgeResponse
-	(*ExplainPathRequest)(nil),        // 188: pharos.v1.ExplainPathRequest
-	(*ExplainPathResponse)(nil),       // 189: pharos.v1.ExplainPathResponse
-	(*PathExplanation)(nil),           // 190: pharos.v1.PathExplanation
-	(*RouteLook)(nil),                 // 191: pharos.v1.RouteLook
-	(*StepLook)(nil),                  // 192: pharos.v1.StepLook
-	(*PathPool)(nil),                  // 193: pharos.v1.PathPool
-	(*PathServer)(nil),                // 194: pharos.v1.PathServer
-	(*CompareRequestsRequest)(nil),    // 195: pharos.v1.CompareRequestsRequest
-	(*CompareRequestsResponse)(nil),   // 196: pharos.v1.CompareRequestsResponse
-	(*RequestMove)(nil),               // 197: pharos.v1.RequestMove
-	(*RequestDestination)(nil),        // 198: pharos.v1.RequestDestination
-	(*NodeRequestsRequest)(nil),       // 199: pharos.v1.NodeRequestsRequest
-	(*NodeRequestsResponse)(nil),      // 200: pharos.v1.NodeRequestsResponse
-	nil,                               // 201: pharos.v1.NodeAuditRequest.AfterEntry
-	nil,                               // 202: pharos.v1.NodeAuditResponse.LastEntry
-	nil,                               // 203: pharos.v1.NodeAuditResponse.LinesEntry
-	nil,                               // 204: pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
-	nil,                               // 205: pharos.v1.WaitAppliedResponse.ListenerErrorsEntry
-	nil,                               // 206: pharos.v1.KnownCertificates.NodesEntry
-	(*durationpb.Duration)(nil),       // 207: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 208: google.protobuf.Timestamp
+	(*DrainSiteRequest)(nil),          // 112: pharos.v1.DrainSiteRequest
+	(*DrainSiteResponse)(nil),         // 113: pharos.v1.DrainSiteResponse
+	(*UndrainSiteRequest)(nil),        // 114: pharos.v1.UndrainSiteRequest
+	(*UndrainSiteResponse)(nil),       // 115: pharos.v1.UndrainSiteResponse
+	(*RegisterRequest)(nil),           // 116: pharos.v1.RegisterRequest
+	(*RegisterResponse)(nil),          // 117: pharos.v1.RegisterResponse
+	(*ListServersRequest)(nil),        // 118: pharos.v1.ListServersRequest
+	(*ListServersResponse)(nil),       // 119: pharos.v1.ListServersResponse
+	(*Server)(nil),                    // 120: pharos.v1.Server
+	(*ServerOnNode)(nil),              // 121: pharos.v1.ServerOnNode
+	(*Unasked)(nil),                   // 122: pharos.v1.Unasked
+	(*OperateServersRequest)(nil),     // 123: pharos.v1.OperateServersRequest
+	(*OperateServersResponse)(nil),    // 124: pharos.v1.OperateServersResponse
+	(*UnhealthyServer)(nil),           // 125: pharos.v1.UnhealthyServer
+	(*WaitAppliedRequest)(nil),        // 126: pharos.v1.WaitAppliedRequest
+	(*WaitAppliedResponse)(nil),       // 127: pharos.v1.WaitAppliedResponse
+	(*SubmitRequest)(nil),             // 128: pharos.v1.SubmitRequest
+	(*SubmitResponse)(nil),            // 129: pharos.v1.SubmitResponse
+	(*BuildRequest)(nil),              // 130: pharos.v1.BuildRequest
+	(*BuildResponse)(nil),             // 131: pharos.v1.BuildResponse
+	(*StandingRequest)(nil),           // 132: pharos.v1.StandingRequest
+	(*StandingResponse)(nil),          // 133: pharos.v1.StandingResponse
+	(*KnownCertificates)(nil),         // 134: pharos.v1.KnownCertificates
+	(*ShareCertificatesRequest)(nil),  // 135: pharos.v1.ShareCertificatesRequest
+	(*ShareCertificatesResponse)(nil), // 136: pharos.v1.ShareCertificatesResponse
+	(*VouchRequest)(nil),              // 137: pharos.v1.VouchRequest
+	(*VouchResponse)(nil),             // 138: pharos.v1.VouchResponse
+	(*ExpelRequest)(nil),              // 139: pharos.v1.ExpelRequest
+	(*ExpelResponse)(nil),             // 140: pharos.v1.ExpelResponse
+	(*DrillFault)(nil),                // 141: pharos.v1.DrillFault
+	(*BeginDrillRequest)(nil),         // 142: pharos.v1.BeginDrillRequest
+	(*BeginDrillResponse)(nil),        // 143: pharos.v1.BeginDrillResponse
+	(*Guard)(nil),                     // 144: pharos.v1.Guard
+	(*RenewDrillRequest)(nil),         // 145: pharos.v1.RenewDrillRequest
+	(*RenewDrillResponse)(nil),        // 146: pharos.v1.RenewDrillResponse
+	(*EndDrillRequest)(nil),           // 147: pharos.v1.EndDrillRequest
+	(*EndDrillResponse)(nil),          // 148: pharos.v1.EndDrillResponse
+	(*InjectFaultRequest)(nil),        // 149: pharos.v1.InjectFaultRequest
+	(*RenewFaultRequest)(nil),         // 150: pharos.v1.RenewFaultRequest
+	(*RevertFaultRequest)(nil),        // 151: pharos.v1.RevertFaultRequest
+	(*ListFaultsRequest)(nil),         // 152: pharos.v1.ListFaultsRequest
+	(*ListFaultsResponse)(nil),        // 153: pharos.v1.ListFaultsResponse
+	(*FaultStatus)(nil),               // 154: pharos.v1.FaultStatus
+	(*NodeFaultRequest)(nil),          // 155: pharos.v1.NodeFaultRequest
+	(*DenyRequest)(nil),               // 156: pharos.v1.DenyRequest
+	(*DenyResponse)(nil),              // 157: pharos.v1.DenyResponse
+	(*AllowRequest)(nil),              // 158: pharos.v1.AllowRequest
+	(*AllowResponse)(nil),             // 159: pharos.v1.AllowResponse
+	(*ListDeniedRequest)(nil),         // 160: pharos.v1.ListDeniedRequest
+	(*ListDeniedResponse)(nil),        // 161: pharos.v1.ListDeniedResponse
+	(*Denial)(nil),                    // 162: pharos.v1.Denial
+	(*ConnectionsRequest)(nil),        // 163: pharos.v1.ConnectionsRequest
+	(*ConnectionsResponse)(nil),       // 164: pharos.v1.ConnectionsResponse
+	(*Connection)(nil),                // 165: pharos.v1.Connection
+	(*UnlistedConnections)(nil),       // 166: pharos.v1.UnlistedConnections
+	(*TopClientsRequest)(nil),         // 167: pharos.v1.TopClientsRequest
+	(*TopClientsResponse)(nil),        // 168: pharos.v1.TopClientsResponse
+	(*NodeClientsResponse)(nil),       // 169: pharos.v1.NodeClientsResponse
+	(*ClientLoad)(nil),                // 170: pharos.v1.ClientLoad
+	(*ActivityRequest)(nil),           // 171: pharos.v1.ActivityRequest
+	(*ActivityResponse)(nil),          // 172: pharos.v1.ActivityResponse
+	(*Activity)(nil),                  // 173: pharos.v1.Activity
+	(*NodeFigures)(nil),               // 174: pharos.v1.NodeFigures
+	(*ActivityMoment)(nil),            // 175: pharos.v1.ActivityMoment
+	(*ActivityFigures)(nil),           // 176: pharos.v1.ActivityFigures
+	(*NodeActivityResponse)(nil),      // 177: pharos.v1.NodeActivityResponse
+	(*ActivitySpan)(nil),              // 178: pharos.v1.ActivitySpan
+	(*NodeActivity)(nil),              // 179: pharos.v1.NodeActivity
+	(*ActivityCounts)(nil),            // 180: pharos.v1.ActivityCounts
+	(*ListCachesRequest)(nil),         // 181: pharos.v1.ListCachesRequest
+	(*ListCachesResponse)(nil),        // 182: pharos.v1.ListCachesResponse
+	(*NodeCachesResponse)(nil),        // 183: pharos.v1.NodeCachesResponse
+	(*CacheStatus)(nil),               // 184: pharos.v1.CacheStatus
+	(*WAFReportRequest)(nil),          // 185: pharos.v1.WAFReportRequest
+	(*WAFReportResponse)(nil),         // 186: pharos.v1.WAFReportResponse
+	(*NodeWAFReportResponse)(nil),     // 187: pharos.v1.NodeWAFReportResponse
+	(*WAFFinding)(nil),                // 188: pharos.v1.WAFFinding
+	(*PurgeCacheRequest)(nil),         // 189: pharos.v1.PurgeCacheRequest
+	(*PurgeCacheResponse)(nil),        // 190: pharos.v1.PurgeCacheResponse
+	(*NodePurgeResponse)(nil),         // 191: pharos.v1.NodePurgeResponse
+	(*ExplainPathRequest)(nil),        // 192: pharos.v1.ExplainPathRequest
+	(*ExplainPathResponse)(nil),       // 193: pharos.v1.ExplainPathResponse
+	(*PathExplanation)(nil),           // 194: pharos.v1.PathExplanation
+	(*RouteLook)(nil),                 // 195: pharos.v1.RouteLook
+	(*StepLook)(nil),                  // 196: pharos.v1.StepLook
+	(*PathPool)(nil),                  // 197: pharos.v1.PathPool
+	(*PathServer)(nil),                // 198: pharos.v1.PathServer
+	(*CompareRequestsRequest)(nil),    // 199: pharos.v1.CompareRequestsRequest
+	(*CompareRequestsResponse)(nil),   // 200: pharos.v1.CompareRequestsResponse
+	(*RequestMove)(nil),               // 201: pharos.v1.RequestMove
+	(*RequestDestination)(nil),        // 202: pharos.v1.RequestDestination
+	(*NodeRequestsRequest)(nil),       // 203: pharos.v1.NodeRequestsRequest
+	(*NodeRequestsResponse)(nil),      // 204: pharos.v1.NodeRequestsResponse
+	nil,                               // 205: pharos.v1.NodeAuditRequest.AfterEntry
+	nil,                               // 206: pharos.v1.NodeAuditResponse.LastEntry
+	nil,                               // 207: pharos.v1.NodeAuditResponse.LinesEntry
+	nil,                               // 208: pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
+	nil,                               // 209: pharos.v1.WaitAppliedResponse.ListenerErrorsEntry
+	nil,                               // 210: pharos.v1.KnownCertificates.NodesEntry
+	(*durationpb.Duration)(nil),       // 211: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 212: google.protobuf.Timestamp
 }
 var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	0,   // 0: pharos.v1.Faults.faults:type_name -> pharos.v1.Fault
-	207, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
-	207, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
-	207, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
+	211, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
+	211, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
+	211, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
 	12,  // 4: pharos.v1.BeginTrialResponse.trial:type_name -> pharos.v1.Trial
 	21,  // 5: pharos.v1.BeginTrialResponse.changes:type_name -> pharos.v1.Change
 	23,  // 6: pharos.v1.BeginTrialResponse.nodes:type_name -> pharos.v1.NodeApplied
 	12,  // 7: pharos.v1.EndTrialResponse.trial:type_name -> pharos.v1.Trial
 	12,  // 8: pharos.v1.GetTrialResponse.trial:type_name -> pharos.v1.Trial
 	21,  // 9: pharos.v1.GetTrialResponse.changes:type_name -> pharos.v1.Change
-	118, // 10: pharos.v1.GetTrialResponse.unasked:type_name -> pharos.v1.Unasked
+	122, // 10: pharos.v1.GetTrialResponse.unasked:type_name -> pharos.v1.Unasked
 	12,  // 11: pharos.v1.GetTrialResponse.owner_trials:type_name -> pharos.v1.Trial
-	208, // 12: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
-	208, // 13: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
-	207, // 14: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
+	212, // 12: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
+	212, // 13: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
+	211, // 14: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
 	13,  // 15: pharos.v1.Trial.figures:type_name -> pharos.v1.TrialFigure
 	14,  // 16: pharos.v1.TrialFigure.canary:type_name -> pharos.v1.TrialMeasure
 	14,  // 17: pharos.v1.TrialFigure.others:type_name -> pharos.v1.TrialMeasure
-	207, // 18: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
-	207, // 19: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
+	211, // 18: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
+	211, // 19: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
 	17,  // 20: pharos.v1.NodeTrialResponse.counts:type_name -> pharos.v1.TrialCounts
 	19,  // 21: pharos.v1.NodeTrialResponse.pools:type_name -> pharos.v1.PoolServers
 	20,  // 22: pharos.v1.NodeTrialResponse.troubles:type_name -> pharos.v1.TrialTrouble
 	18,  // 23: pharos.v1.TrialCounts.latency:type_name -> pharos.v1.TrialBucket
-	207, // 24: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
-	207, // 25: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
-	207, // 26: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
+	211, // 24: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
+	211, // 25: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
+	211, // 26: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
 	21,  // 27: pharos.v1.ApplyResponse.changes:type_name -> pharos.v1.Change
 	23,  // 28: pharos.v1.ApplyResponse.nodes:type_name -> pharos.v1.NodeApplied
-	207, // 29: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
-	207, // 30: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
+	211, // 29: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
+	211, // 30: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
 	30,  // 31: pharos.v1.HistoryResponse.records:type_name -> pharos.v1.HistoryRecord
 	12,  // 32: pharos.v1.HistoryResponse.trial:type_name -> pharos.v1.Trial
 	33,  // 33: pharos.v1.HistoryResponse.drains:type_name -> pharos.v1.AuditRecord
 	12,  // 34: pharos.v1.HistoryResponse.owner_trials:type_name -> pharos.v1.Trial
-	208, // 35: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
+	212, // 35: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
 	21,  // 36: pharos.v1.HistoryRecord.changes:type_name -> pharos.v1.Change
-	208, // 37: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
-	207, // 38: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
+	212, // 37: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
+	211, // 38: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
 	33,  // 39: pharos.v1.AuditLogResponse.records:type_name -> pharos.v1.AuditRecord
-	118, // 40: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
-	208, // 41: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
-	208, // 42: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
-	208, // 43: pharos.v1.AuditRecord.until:type_name -> google.protobuf.Timestamp
-	201, // 44: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
-	207, // 45: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
-	202, // 46: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
-	203, // 47: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
-	208, // 48: pharos.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	208, // 49: pharos.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
-	207, // 50: pharos.v1.LogsRequest.wait:type_name -> google.protobuf.Duration
+	122, // 40: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
+	212, // 41: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
+	212, // 42: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
+	212, // 43: pharos.v1.AuditRecord.until:type_name -> google.protobuf.Timestamp
+	205, // 44: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
+	211, // 45: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
+	206, // 46: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
+	207, // 47: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
+	212, // 48: pharos.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	212, // 49: pharos.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
+	211, // 50: pharos.v1.LogsRequest.wait:type_name -> google.protobuf.Duration
 	39,  // 51: pharos.v1.LogsResponse.entries:type_name -> pharos.v1.LogEntry
 	38,  // 52: pharos.v1.LogsResponse.gaps:type_name -> pharos.v1.LogGap
-	118, // 53: pharos.v1.LogsResponse.unasked:type_name -> pharos.v1.Unasked
-	208, // 54: pharos.v1.LogGap.until:type_name -> google.protobuf.Timestamp
-	208, // 55: pharos.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
-	207, // 56: pharos.v1.LogEntry.total:type_name -> google.protobuf.Duration
+	122, // 53: pharos.v1.LogsResponse.unasked:type_name -> pharos.v1.Unasked
+	212, // 54: pharos.v1.LogGap.until:type_name -> google.protobuf.Timestamp
+	212, // 55: pharos.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
+	211, // 56: pharos.v1.LogEntry.total:type_name -> google.protobuf.Duration
 	39,  // 57: pharos.v1.NodeLogsResponse.entries:type_name -> pharos.v1.LogEntry
 	38,  // 58: pharos.v1.NodeLogsResponse.gaps:type_name -> pharos.v1.LogGap
 	54,  // 59: pharos.v1.StatusResponse.node:type_name -> pharos.v1.NodeStatusResponse
@@ -16378,327 +16682,336 @@ var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	46,  // 62: pharos.v1.StatusResponse.registry:type_name -> pharos.v1.RegistryStatus
 	12,  // 63: pharos.v1.StatusResponse.owner_trials:type_name -> pharos.v1.Trial
 	44,  // 64: pharos.v1.StatusResponse.kubernetes:type_name -> pharos.v1.KubernetesStatus
-	208, // 65: pharos.v1.KubernetesStatus.read:type_name -> google.protobuf.Timestamp
-	208, // 66: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
+	212, // 65: pharos.v1.KubernetesStatus.read:type_name -> google.protobuf.Timestamp
+	212, // 66: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
 	47,  // 67: pharos.v1.RegistryStatus.pools:type_name -> pharos.v1.RegistryPool
-	208, // 68: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
+	212, // 68: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
 	48,  // 69: pharos.v1.RegistryPool.waiting:type_name -> pharos.v1.PoolChange
-	208, // 70: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
-	208, // 71: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
-	208, // 72: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
+	212, // 70: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
+	212, // 71: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
+	212, // 72: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
 	63,  // 73: pharos.v1.NodeStatusResponse.vips:type_name -> pharos.v1.VIPStatus
 	66,  // 74: pharos.v1.NodeStatusResponse.sessions:type_name -> pharos.v1.SessionStatus
 	75,  // 75: pharos.v1.NodeStatusResponse.listeners:type_name -> pharos.v1.ListenerStatus
 	76,  // 76: pharos.v1.NodeStatusResponse.pools:type_name -> pharos.v1.PoolStatus
 	60,  // 77: pharos.v1.NodeStatusResponse.steering:type_name -> pharos.v1.SteeringStatus
-	208, // 78: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
-	208, // 79: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
+	212, // 78: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
+	212, // 79: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
 	55,  // 80: pharos.v1.NodeStatusResponse.certificates:type_name -> pharos.v1.CertificateStatus
-	208, // 81: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
-	208, // 82: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
+	212, // 81: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
+	212, // 82: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
 	55,  // 83: pharos.v1.ListCertificatesResponse.certificates:type_name -> pharos.v1.CertificateStatus
 	61,  // 84: pharos.v1.SteeringStatus.nodes:type_name -> pharos.v1.SteeringNode
-	208, // 85: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
+	212, // 85: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
 	62,  // 86: pharos.v1.VIPStatus.reasons:type_name -> pharos.v1.Reason
-	208, // 87: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
+	212, // 87: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
 	64,  // 88: pharos.v1.VIPStatus.arp:type_name -> pharos.v1.ARPStatus
-	208, // 89: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
-	65,  // 90: pharos.v1.ARPStatus.addresses:type_name -> pharos.v1.ARPAddress
-	208, // 91: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
-	67,  // 92: pharos.v1.SessionStatus.bfd:type_name -> pharos.v1.BFDStatus
-	208, // 93: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
-	207, // 94: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
-	207, // 95: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
-	62,  // 96: pharos.v1.Announcement.reasons:type_name -> pharos.v1.Reason
-	71,  // 97: pharos.v1.RoutingResponse.nodes:type_name -> pharos.v1.NodeRoutingResponse
-	66,  // 98: pharos.v1.NodeRoutingResponse.sessions:type_name -> pharos.v1.SessionStatus
-	68,  // 99: pharos.v1.NodeRoutingResponse.announcements:type_name -> pharos.v1.Announcement
-	72,  // 100: pharos.v1.NodeRoutingResponse.brief:type_name -> pharos.v1.BriefRouting
-	73,  // 101: pharos.v1.BriefRouting.reasons:type_name -> pharos.v1.Reasons
-	74,  // 102: pharos.v1.BriefRouting.addresses:type_name -> pharos.v1.AddressRoutes
-	62,  // 103: pharos.v1.Reasons.reasons:type_name -> pharos.v1.Reason
-	77,  // 104: pharos.v1.PoolStatus.servers:type_name -> pharos.v1.ServerStatus
-	208, // 105: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
-	208, // 106: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
-	208, // 107: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
-	78,  // 108: pharos.v1.ServerStatus.addresses:type_name -> pharos.v1.ServerAddress
-	207, // 109: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
-	81,  // 110: pharos.v1.ExplainResponse.nodes:type_name -> pharos.v1.NodeExplanation
-	44,  // 111: pharos.v1.ExplainResponse.kubernetes:type_name -> pharos.v1.KubernetesStatus
-	63,  // 112: pharos.v1.NodeExplanation.vip:type_name -> pharos.v1.VIPStatus
-	66,  // 113: pharos.v1.NodeExplanation.sessions:type_name -> pharos.v1.SessionStatus
-	60,  // 114: pharos.v1.NodeExplanation.steering:type_name -> pharos.v1.SteeringStatus
-	75,  // 115: pharos.v1.NodeExplanation.listeners:type_name -> pharos.v1.ListenerStatus
-	207, // 116: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
-	82,  // 117: pharos.v1.MembersResponse.members:type_name -> pharos.v1.Member
-	207, // 118: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	208, // 119: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
-	91,  // 120: pharos.v1.ListOperatorsResponse.certificates:type_name -> pharos.v1.OperatorCertificate
-	118, // 121: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
-	208, // 122: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
-	208, // 123: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
-	207, // 124: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
-	98,  // 125: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
-	208, // 126: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
-	207, // 127: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
-	103, // 128: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
-	103, // 129: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
-	208, // 130: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
-	208, // 131: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
-	208, // 132: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
-	208, // 133: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
-	207, // 134: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
-	207, // 135: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
-	207, // 136: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
-	207, // 137: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
-	207, // 138: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
-	4,   // 139: pharos.v1.ExplainRemovalResponse.outage:type_name -> pharos.v1.Outage
-	118, // 140: pharos.v1.ExplainRemovalResponse.unasked:type_name -> pharos.v1.Unasked
-	116, // 141: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
-	118, // 142: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
-	208, // 143: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
-	117, // 144: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
-	77,  // 145: pharos.v1.ServerOnNode.status:type_name -> pharos.v1.ServerStatus
-	207, // 146: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
-	116, // 147: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
-	23,  // 148: pharos.v1.OperateServersResponse.nodes:type_name -> pharos.v1.NodeApplied
-	118, // 149: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
-	121, // 150: pharos.v1.OperateServersResponse.unhealthy:type_name -> pharos.v1.UnhealthyServer
-	204, // 151: pharos.v1.WaitAppliedResponse.owner_errors:type_name -> pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
-	205, // 152: pharos.v1.WaitAppliedResponse.listener_errors:type_name -> pharos.v1.WaitAppliedResponse.ListenerErrorsEntry
-	208, // 153: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
-	208, // 154: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
-	206, // 155: pharos.v1.KnownCertificates.nodes:type_name -> pharos.v1.KnownCertificates.NodesEntry
-	137, // 156: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
-	207, // 157: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
-	140, // 158: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
-	208, // 159: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	207, // 160: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
-	208, // 161: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	150, // 162: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
-	118, // 163: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
-	137, // 164: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
-	207, // 165: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
-	207, // 166: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
-	150, // 167: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
-	118, // 168: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
-	208, // 169: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
-	137, // 170: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
-	208, // 171: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
-	208, // 172: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
-	208, // 173: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
-	208, // 174: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
-	208, // 175: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
-	208, // 176: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
-	145, // 177: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
-	146, // 178: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
-	147, // 179: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
-	207, // 180: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
-	158, // 181: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
-	158, // 182: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
-	158, // 183: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
-	208, // 184: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
-	208, // 185: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
-	207, // 186: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
-	161, // 187: pharos.v1.ConnectionsResponse.connections:type_name -> pharos.v1.Connection
-	162, // 188: pharos.v1.ConnectionsResponse.unlisted:type_name -> pharos.v1.UnlistedConnections
-	118, // 189: pharos.v1.ConnectionsResponse.unasked:type_name -> pharos.v1.Unasked
-	207, // 190: pharos.v1.Connection.age:type_name -> google.protobuf.Duration
-	166, // 191: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	118, // 192: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
-	166, // 193: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	207, // 194: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
-	169, // 195: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
-	118, // 196: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
-	172, // 197: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
-	170, // 198: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
-	171, // 199: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
-	172, // 200: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
-	208, // 201: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
-	172, // 202: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
-	207, // 203: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
-	207, // 204: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
-	174, // 205: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
-	175, // 206: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
-	208, // 207: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
-	207, // 208: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
-	176, // 209: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
-	176, // 210: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
-	179, // 211: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
-	118, // 212: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
-	180, // 213: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
-	183, // 214: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
-	118, // 215: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
-	184, // 216: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
-	208, // 217: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
-	187, // 218: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
-	118, // 219: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
-	190, // 220: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
-	118, // 221: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
-	191, // 222: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
-	192, // 223: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
-	193, // 224: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
-	194, // 225: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
-	197, // 226: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	118, // 227: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
-	198, // 228: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
-	198, // 229: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
-	197, // 230: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	5,   // 231: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
-	24,  // 232: pharos.v1.Control.Set:input_type -> pharos.v1.SetRequest
-	25,  // 233: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
-	6,   // 234: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
-	8,   // 235: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
-	10,  // 236: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
-	28,  // 237: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
-	31,  // 238: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
-	36,  // 239: pharos.v1.Control.Logs:input_type -> pharos.v1.LogsRequest
-	26,  // 240: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
-	42,  // 241: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
-	51,  // 242: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
-	79,  // 243: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
-	188, // 244: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
-	195, // 245: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
-	69,  // 246: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
-	83,  // 247: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
-	85,  // 248: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
-	87,  // 249: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
-	89,  // 250: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
-	92,  // 251: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
-	96,  // 252: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
-	94,  // 253: pharos.v1.Control.Seal:input_type -> pharos.v1.SealRequest
-	99,  // 254: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
-	101, // 255: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
-	104, // 256: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
-	106, // 257: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
-	110, // 258: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
-	108, // 259: pharos.v1.Control.ExplainRemoval:input_type -> pharos.v1.ExplainRemovalRequest
-	114, // 260: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
-	119, // 261: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
-	163, // 262: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
-	159, // 263: pharos.v1.Control.Connections:input_type -> pharos.v1.ConnectionsRequest
-	167, // 264: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
-	152, // 265: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
-	154, // 266: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
-	156, // 267: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
-	177, // 268: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
-	185, // 269: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
-	56,  // 270: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
-	58,  // 271: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
-	181, // 272: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
-	45,  // 273: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
-	49,  // 274: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
-	138, // 275: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
-	141, // 276: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
-	143, // 277: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
-	145, // 278: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
-	146, // 279: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
-	147, // 280: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
-	148, // 281: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
-	112, // 282: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
-	122, // 283: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
-	124, // 284: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
-	135, // 285: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
-	53,  // 286: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
-	69,  // 287: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
-	151, // 288: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
-	15,  // 289: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
-	89,  // 290: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
-	163, // 291: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
-	159, // 292: pharos.v1.Peer.NodeConnections:input_type -> pharos.v1.ConnectionsRequest
-	167, // 293: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
-	188, // 294: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
-	199, // 295: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
-	177, // 296: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
-	185, // 297: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
-	181, // 298: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
-	34,  // 299: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
-	36,  // 300: pharos.v1.Peer.NodeLogs:input_type -> pharos.v1.LogsRequest
-	126, // 301: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
-	128, // 302: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
-	130, // 303: pharos.v1.Peer.ExchangeCertificates:input_type -> pharos.v1.KnownCertificates
-	131, // 304: pharos.v1.Peer.ShareCertificates:input_type -> pharos.v1.ShareCertificatesRequest
-	133, // 305: pharos.v1.Peer.Vouch:input_type -> pharos.v1.VouchRequest
-	22,  // 306: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
-	22,  // 307: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
-	41,  // 308: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
-	7,   // 309: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
-	9,   // 310: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
-	11,  // 311: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
-	29,  // 312: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
-	32,  // 313: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
-	37,  // 314: pharos.v1.Control.Logs:output_type -> pharos.v1.LogsResponse
-	27,  // 315: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
-	43,  // 316: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
-	52,  // 317: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
-	80,  // 318: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
-	189, // 319: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
-	196, // 320: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
-	70,  // 321: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
-	84,  // 322: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
-	86,  // 323: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
-	88,  // 324: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
-	90,  // 325: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
-	93,  // 326: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
-	97,  // 327: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
-	95,  // 328: pharos.v1.Control.Seal:output_type -> pharos.v1.SealResponse
-	100, // 329: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
-	102, // 330: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
-	105, // 331: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
-	107, // 332: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
-	111, // 333: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
-	109, // 334: pharos.v1.Control.ExplainRemoval:output_type -> pharos.v1.ExplainRemovalResponse
-	115, // 335: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
-	120, // 336: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
-	164, // 337: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
-	160, // 338: pharos.v1.Control.Connections:output_type -> pharos.v1.ConnectionsResponse
-	168, // 339: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
-	153, // 340: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
-	155, // 341: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
-	157, // 342: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
-	178, // 343: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
-	186, // 344: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
-	57,  // 345: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
-	59,  // 346: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
-	182, // 347: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
-	46,  // 348: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
-	50,  // 349: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
-	139, // 350: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
-	142, // 351: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
-	144, // 352: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
-	150, // 353: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
-	150, // 354: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
-	150, // 355: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
-	149, // 356: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
-	113, // 357: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
-	123, // 358: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
-	125, // 359: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
-	136, // 360: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
-	54,  // 361: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
-	71,  // 362: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
-	150, // 363: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
-	16,  // 364: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
-	90,  // 365: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
-	165, // 366: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
-	160, // 367: pharos.v1.Peer.NodeConnections:output_type -> pharos.v1.ConnectionsResponse
-	173, // 368: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
-	190, // 369: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
-	200, // 370: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
-	179, // 371: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
-	187, // 372: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
-	183, // 373: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
-	35,  // 374: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
-	40,  // 375: pharos.v1.Peer.NodeLogs:output_type -> pharos.v1.NodeLogsResponse
-	127, // 376: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
-	129, // 377: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
-	130, // 378: pharos.v1.Peer.ExchangeCertificates:output_type -> pharos.v1.KnownCertificates
-	132, // 379: pharos.v1.Peer.ShareCertificates:output_type -> pharos.v1.ShareCertificatesResponse
-	134, // 380: pharos.v1.Peer.Vouch:output_type -> pharos.v1.VouchResponse
-	306, // [306:381] is the sub-list for method output_type
-	231, // [231:306] is the sub-list for method input_type
-	231, // [231:231] is the sub-list for extension type_name
-	231, // [231:231] is the sub-list for extension extendee
-	0,   // [0:231] is the sub-list for field type_name
+	62,  // 89: pharos.v1.VIPStatus.rank_reason:type_name -> pharos.v1.Reason
+	212, // 90: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
+	65,  // 91: pharos.v1.ARPStatus.addresses:type_name -> pharos.v1.ARPAddress
+	212, // 92: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
+	67,  // 93: pharos.v1.SessionStatus.bfd:type_name -> pharos.v1.BFDStatus
+	212, // 94: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
+	211, // 95: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
+	211, // 96: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
+	62,  // 97: pharos.v1.Announcement.reasons:type_name -> pharos.v1.Reason
+	71,  // 98: pharos.v1.RoutingResponse.nodes:type_name -> pharos.v1.NodeRoutingResponse
+	66,  // 99: pharos.v1.NodeRoutingResponse.sessions:type_name -> pharos.v1.SessionStatus
+	68,  // 100: pharos.v1.NodeRoutingResponse.announcements:type_name -> pharos.v1.Announcement
+	72,  // 101: pharos.v1.NodeRoutingResponse.brief:type_name -> pharos.v1.BriefRouting
+	73,  // 102: pharos.v1.BriefRouting.reasons:type_name -> pharos.v1.Reasons
+	74,  // 103: pharos.v1.BriefRouting.addresses:type_name -> pharos.v1.AddressRoutes
+	62,  // 104: pharos.v1.Reasons.reasons:type_name -> pharos.v1.Reason
+	77,  // 105: pharos.v1.PoolStatus.servers:type_name -> pharos.v1.ServerStatus
+	212, // 106: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
+	212, // 107: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
+	212, // 108: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
+	78,  // 109: pharos.v1.ServerStatus.addresses:type_name -> pharos.v1.ServerAddress
+	211, // 110: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
+	81,  // 111: pharos.v1.ExplainResponse.nodes:type_name -> pharos.v1.NodeExplanation
+	44,  // 112: pharos.v1.ExplainResponse.kubernetes:type_name -> pharos.v1.KubernetesStatus
+	63,  // 113: pharos.v1.NodeExplanation.vip:type_name -> pharos.v1.VIPStatus
+	66,  // 114: pharos.v1.NodeExplanation.sessions:type_name -> pharos.v1.SessionStatus
+	60,  // 115: pharos.v1.NodeExplanation.steering:type_name -> pharos.v1.SteeringStatus
+	75,  // 116: pharos.v1.NodeExplanation.listeners:type_name -> pharos.v1.ListenerStatus
+	211, // 117: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
+	82,  // 118: pharos.v1.MembersResponse.members:type_name -> pharos.v1.Member
+	211, // 119: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	212, // 120: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
+	91,  // 121: pharos.v1.ListOperatorsResponse.certificates:type_name -> pharos.v1.OperatorCertificate
+	122, // 122: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
+	212, // 123: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
+	212, // 124: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
+	211, // 125: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
+	98,  // 126: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
+	212, // 127: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
+	211, // 128: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
+	103, // 129: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
+	103, // 130: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
+	212, // 131: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
+	212, // 132: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
+	212, // 133: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
+	212, // 134: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
+	211, // 135: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
+	211, // 136: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
+	211, // 137: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
+	211, // 138: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
+	211, // 139: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
+	4,   // 140: pharos.v1.ExplainRemovalResponse.outage:type_name -> pharos.v1.Outage
+	122, // 141: pharos.v1.ExplainRemovalResponse.unasked:type_name -> pharos.v1.Unasked
+	211, // 142: pharos.v1.DrainSiteRequest.deadline:type_name -> google.protobuf.Duration
+	211, // 143: pharos.v1.DrainSiteResponse.linger_took:type_name -> google.protobuf.Duration
+	211, // 144: pharos.v1.DrainSiteResponse.took:type_name -> google.protobuf.Duration
+	122, // 145: pharos.v1.DrainSiteResponse.unasked:type_name -> pharos.v1.Unasked
+	120, // 146: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
+	122, // 147: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
+	212, // 148: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
+	121, // 149: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
+	77,  // 150: pharos.v1.ServerOnNode.status:type_name -> pharos.v1.ServerStatus
+	211, // 151: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
+	120, // 152: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
+	23,  // 153: pharos.v1.OperateServersResponse.nodes:type_name -> pharos.v1.NodeApplied
+	122, // 154: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
+	125, // 155: pharos.v1.OperateServersResponse.unhealthy:type_name -> pharos.v1.UnhealthyServer
+	208, // 156: pharos.v1.WaitAppliedResponse.owner_errors:type_name -> pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
+	209, // 157: pharos.v1.WaitAppliedResponse.listener_errors:type_name -> pharos.v1.WaitAppliedResponse.ListenerErrorsEntry
+	212, // 158: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
+	212, // 159: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
+	210, // 160: pharos.v1.KnownCertificates.nodes:type_name -> pharos.v1.KnownCertificates.NodesEntry
+	141, // 161: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
+	211, // 162: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
+	144, // 163: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
+	212, // 164: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	211, // 165: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
+	212, // 166: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	154, // 167: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
+	122, // 168: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
+	141, // 169: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
+	211, // 170: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
+	211, // 171: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
+	154, // 172: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
+	122, // 173: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
+	212, // 174: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
+	141, // 175: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
+	212, // 176: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
+	212, // 177: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
+	212, // 178: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
+	212, // 179: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
+	212, // 180: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
+	212, // 181: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
+	149, // 182: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
+	150, // 183: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
+	151, // 184: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
+	211, // 185: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
+	162, // 186: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
+	162, // 187: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
+	162, // 188: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
+	212, // 189: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
+	212, // 190: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
+	211, // 191: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
+	165, // 192: pharos.v1.ConnectionsResponse.connections:type_name -> pharos.v1.Connection
+	166, // 193: pharos.v1.ConnectionsResponse.unlisted:type_name -> pharos.v1.UnlistedConnections
+	122, // 194: pharos.v1.ConnectionsResponse.unasked:type_name -> pharos.v1.Unasked
+	211, // 195: pharos.v1.Connection.age:type_name -> google.protobuf.Duration
+	170, // 196: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	122, // 197: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
+	170, // 198: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	211, // 199: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
+	173, // 200: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
+	122, // 201: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
+	176, // 202: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
+	174, // 203: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
+	175, // 204: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
+	176, // 205: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
+	212, // 206: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
+	176, // 207: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
+	211, // 208: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
+	211, // 209: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
+	178, // 210: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
+	179, // 211: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
+	212, // 212: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
+	211, // 213: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
+	180, // 214: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
+	180, // 215: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
+	183, // 216: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
+	122, // 217: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
+	184, // 218: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
+	187, // 219: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
+	122, // 220: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
+	188, // 221: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
+	212, // 222: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
+	191, // 223: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
+	122, // 224: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
+	194, // 225: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
+	122, // 226: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
+	195, // 227: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
+	196, // 228: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
+	197, // 229: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
+	198, // 230: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
+	201, // 231: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	122, // 232: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
+	202, // 233: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
+	202, // 234: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
+	201, // 235: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	5,   // 236: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
+	24,  // 237: pharos.v1.Control.Set:input_type -> pharos.v1.SetRequest
+	25,  // 238: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
+	6,   // 239: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
+	8,   // 240: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
+	10,  // 241: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
+	28,  // 242: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
+	31,  // 243: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
+	36,  // 244: pharos.v1.Control.Logs:input_type -> pharos.v1.LogsRequest
+	26,  // 245: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
+	42,  // 246: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
+	51,  // 247: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
+	79,  // 248: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
+	192, // 249: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
+	199, // 250: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
+	69,  // 251: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
+	83,  // 252: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
+	85,  // 253: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
+	87,  // 254: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
+	89,  // 255: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
+	92,  // 256: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
+	96,  // 257: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
+	94,  // 258: pharos.v1.Control.Seal:input_type -> pharos.v1.SealRequest
+	99,  // 259: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
+	101, // 260: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
+	104, // 261: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
+	106, // 262: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
+	110, // 263: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
+	112, // 264: pharos.v1.Control.DrainSite:input_type -> pharos.v1.DrainSiteRequest
+	114, // 265: pharos.v1.Control.UndrainSite:input_type -> pharos.v1.UndrainSiteRequest
+	108, // 266: pharos.v1.Control.ExplainRemoval:input_type -> pharos.v1.ExplainRemovalRequest
+	118, // 267: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
+	123, // 268: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
+	167, // 269: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
+	163, // 270: pharos.v1.Control.Connections:input_type -> pharos.v1.ConnectionsRequest
+	171, // 271: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
+	156, // 272: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
+	158, // 273: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
+	160, // 274: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
+	181, // 275: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
+	189, // 276: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
+	56,  // 277: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
+	58,  // 278: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
+	185, // 279: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
+	45,  // 280: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
+	49,  // 281: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
+	142, // 282: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
+	145, // 283: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
+	147, // 284: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
+	149, // 285: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
+	150, // 286: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
+	151, // 287: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
+	152, // 288: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
+	116, // 289: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
+	126, // 290: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
+	128, // 291: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
+	139, // 292: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
+	53,  // 293: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
+	69,  // 294: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
+	155, // 295: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
+	15,  // 296: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
+	89,  // 297: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
+	167, // 298: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
+	163, // 299: pharos.v1.Peer.NodeConnections:input_type -> pharos.v1.ConnectionsRequest
+	171, // 300: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
+	192, // 301: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
+	203, // 302: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
+	181, // 303: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
+	189, // 304: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
+	185, // 305: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
+	34,  // 306: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
+	36,  // 307: pharos.v1.Peer.NodeLogs:input_type -> pharos.v1.LogsRequest
+	130, // 308: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
+	132, // 309: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
+	134, // 310: pharos.v1.Peer.ExchangeCertificates:input_type -> pharos.v1.KnownCertificates
+	135, // 311: pharos.v1.Peer.ShareCertificates:input_type -> pharos.v1.ShareCertificatesRequest
+	137, // 312: pharos.v1.Peer.Vouch:input_type -> pharos.v1.VouchRequest
+	22,  // 313: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
+	22,  // 314: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
+	41,  // 315: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
+	7,   // 316: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
+	9,   // 317: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
+	11,  // 318: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
+	29,  // 319: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
+	32,  // 320: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
+	37,  // 321: pharos.v1.Control.Logs:output_type -> pharos.v1.LogsResponse
+	27,  // 322: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
+	43,  // 323: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
+	52,  // 324: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
+	80,  // 325: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
+	193, // 326: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
+	200, // 327: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
+	70,  // 328: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
+	84,  // 329: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
+	86,  // 330: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
+	88,  // 331: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
+	90,  // 332: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
+	93,  // 333: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
+	97,  // 334: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
+	95,  // 335: pharos.v1.Control.Seal:output_type -> pharos.v1.SealResponse
+	100, // 336: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
+	102, // 337: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
+	105, // 338: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
+	107, // 339: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
+	111, // 340: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
+	113, // 341: pharos.v1.Control.DrainSite:output_type -> pharos.v1.DrainSiteResponse
+	115, // 342: pharos.v1.Control.UndrainSite:output_type -> pharos.v1.UndrainSiteResponse
+	109, // 343: pharos.v1.Control.ExplainRemoval:output_type -> pharos.v1.ExplainRemovalResponse
+	119, // 344: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
+	124, // 345: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
+	168, // 346: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
+	164, // 347: pharos.v1.Control.Connections:output_type -> pharos.v1.ConnectionsResponse
+	172, // 348: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
+	157, // 349: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
+	159, // 350: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
+	161, // 351: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
+	182, // 352: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
+	190, // 353: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
+	57,  // 354: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
+	59,  // 355: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
+	186, // 356: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
+	46,  // 357: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
+	50,  // 358: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
+	143, // 359: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
+	146, // 360: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
+	148, // 361: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
+	154, // 362: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
+	154, // 363: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
+	154, // 364: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
+	153, // 365: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
+	117, // 366: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
+	127, // 367: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
+	129, // 368: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
+	140, // 369: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
+	54,  // 370: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
+	71,  // 371: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
+	154, // 372: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
+	16,  // 373: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
+	90,  // 374: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
+	169, // 375: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
+	164, // 376: pharos.v1.Peer.NodeConnections:output_type -> pharos.v1.ConnectionsResponse
+	177, // 377: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
+	194, // 378: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
+	204, // 379: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
+	183, // 380: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
+	191, // 381: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
+	187, // 382: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
+	35,  // 383: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
+	40,  // 384: pharos.v1.Peer.NodeLogs:output_type -> pharos.v1.NodeLogsResponse
+	131, // 385: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
+	133, // 386: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
+	134, // 387: pharos.v1.Peer.ExchangeCertificates:output_type -> pharos.v1.KnownCertificates
+	136, // 388: pharos.v1.Peer.ShareCertificates:output_type -> pharos.v1.ShareCertificatesResponse
+	138, // 389: pharos.v1.Peer.Vouch:output_type -> pharos.v1.VouchResponse
+	313, // [313:390] is the sub-list for method output_type
+	236, // [236:313] is the sub-list for method input_type
+	236, // [236:236] is the sub-list for extension type_name
+	236, // [236:236] is the sub-list for extension extendee
+	0,   // [0:236] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_pharosv1_pharos_proto_init() }
@@ -16713,17 +17026,17 @@ func file_cluster_api_pharosv1_pharos_proto_init() {
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[28].OneofWrappers = []any{}
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[51].OneofWrappers = []any{}
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[68].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[119].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[150].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[161].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[195].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[123].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[154].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[165].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[199].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_pharosv1_pharos_proto_rawDesc), len(file_cluster_api_pharosv1_pharos_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   207,
+			NumMessages:   211,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
