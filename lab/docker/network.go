@@ -46,9 +46,8 @@ func (l *Lab) makeLinks(ctx context.Context) error {
 			inside[n.Name] += netns.SwitchScript(l.topology, n)
 		}
 	}
-	for _, link := range l.topology.Links {
-		fmt.Fprintf(&all, "link add %s mtu %d netns %s type veth peer name %s mtu %d netns %s\n",
-			link.A.Interface, link.MTU, l.namespace(link.A.Node), link.B.Interface, link.MTU, l.namespace(link.B.Node))
+	for i, link := range l.topology.Links {
+		all.WriteString(netns.AddLink(i, link, l.namespace))
 	}
 	if err := ipBatch(ctx, all.String(), "-batch", "-"); err != nil {
 		return fmt.Errorf("make the links of lab %s: %w", l.Name(), err)

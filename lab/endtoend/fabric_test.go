@@ -11,6 +11,7 @@ import (
 var ofFabric = []drillRow{
 	{name: "node-kill", args: "--node n3", gap: "1s", steered: true, core: true},
 	{name: "drain", args: "--node n1 --vip 2001:db8:100::1", steered: true, core: true},
+	{name: "router-restart", refused: "run leaf-loss instead"},
 	{name: "uplink-loss", gap: "1s", core: true},
 	{name: "leaf-loss", args: "--hold 500ms", gap: "1s", core: true},
 }

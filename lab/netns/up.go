@@ -226,15 +226,20 @@ func (l *Lab) makeNetwork(ctx context.Context) error {
 	for _, n := range l.topology.Nodes {
 		fmt.Fprintf(&script, "netns add %s\n", l.state.Namespaces[n.Name])
 	}
-	for _, link := range l.topology.Links {
-		fmt.Fprintf(&script, "link add %s mtu %d netns %s type veth peer name %s mtu %d netns %s\n",
-			link.A.Interface, link.MTU, l.state.Namespaces[link.A.Node],
-			link.B.Interface, link.MTU, l.state.Namespaces[link.B.Node])
+	for i, link := range l.topology.Links {
+		script.WriteString(AddLink(i, link, l.Namespace))
 	}
 	if err := ipBatch(ctx, script.String(), "-batch", "-"); err != nil {
 		return fmt.Errorf("make the network of lab %s: %w", l.state.Name, err)
 	}
 	return nil
+}
+
+// AddLink returns the line for "ip -batch" that creates link number i between the namespaces of its machines. The ends
+// get different indexes, because the kernel otherwise reports a change of their carrier up to a second late.
+func AddLink(i int, link topo.Link, namespace func(machine string) string) string {
+	return fmt.Sprintf("link add %s index %d mtu %d netns %s type veth peer name %s index %d mtu %d netns %s\n",
+		link.A.Interface, 100+2*i, link.MTU, namespace(link.A.Node), link.B.Interface, 101+2*i, link.MTU, namespace(link.B.Node))
 }
 
 // configure configures a node by its topology: sysctls, links, and commands from exec lines.

@@ -38,6 +38,9 @@ func (l *Lab) Fault(kind drill.Kind, node string, from ...string) (fault.Injecto
 		if l.lab.NodeDir(l.router) != l.lab.HostDir(l.router) {
 			return nil, fmt.Errorf("%w: %s: %s runs in a container, whose daemons cannot be restarted: use a lab with --driver netns", drill.ErrNoFault, kind, l.router)
 		}
+		if p := l.portTo(l.nodes[0]); p.Interface != "" && !p.Numbered {
+			return nil, fmt.Errorf("%w: %s: %s forwards nothing without its daemons, but the hosts' static default routes would keep using it: run leaf-loss instead", drill.ErrNoFault, kind, l.router)
+		}
 		return l.routerStop(), nil
 	case kind == drill.Rogue:
 		return nil, fmt.Errorf("%w: %s: %s announces the VIP by BGP, and this fault needs a VIP in mode arp", drill.ErrNoFault, kind, l.Name())
