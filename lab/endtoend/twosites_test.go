@@ -182,7 +182,7 @@ func (s *testbed) servedBy(site string) {
 	s.t.Helper()
 	s.awaitSites(site)
 	for range 20 {
-		if peer, err := s.fetch(vip4); err != nil || s.siteAt(netip.MustParseAddr(peer)) != site {
+		if peer, err := s.fetch(vip4); err != nil || s.siteAt(netip.MustParseAddrPort(peer).Addr()) != site {
 			s.t.Fatalf("a request went through %q, want a node of %s (%v)", peer, site, err)
 		}
 	}
