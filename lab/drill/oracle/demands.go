@@ -118,6 +118,18 @@ func (d BeyondRouter) judge(j *judge, f span) (string, time.Duration, string, *R
 	return fmt.Sprintf("the longest gap is at most %v beyond the router's convergence, which took %v once the fault was in place", d.Limit, round(converged)), f.from + converged, wrong, nil
 }
 
+// LateWithin demands that no answered connection has waited longer than this time. It also reports how many have waited
+// long enough to repeat their SYN (RFC 6298 section 2.1), since no other count shows them.
+type LateWithin struct{ Limit time.Duration }
+
+func (d LateWithin) judge(j *judge, f span) (string, time.Duration, string, *Reason) {
+	late, wrong := j.answers(span{to: j.relative(j.end)}, func(p Probe) bool { return p.Took >= time.Second }), ""
+	if len(late) > 0 && slices.Max(late) > d.Limit {
+		wrong = fmt.Sprintf("one took %v", round(slices.Max(late)))
+	}
+	return fmt.Sprintf("each new connection is answered within %v (%d took a second or more)", d.Limit, len(late)), f.from, wrong, nil
+}
+
 // HalfWithin demands that half of the connections are answered within this time during the
 // fault. Something slow must not delay everything else.
 type HalfWithin struct {

@@ -43,3 +43,14 @@ func TestTheFaultOfANodeMustNotMoveASite(t *testing.T) {
 		t.Errorf("with a core that drops a site: broken %v", v.Broken)
 	}
 }
+
+func TestLateConnectionsAreCounted(t *testing.T) {
+	for by, passes := range map[int64]bool{1000 * ms: true, 3000 * ms: false} {
+		h := good()
+		h.Demands = []Demand{LateWithin{Limit: 3 * time.Second}}
+		each(&h, killAt, killAt+100*ms, func(p *record.Probe) { p.Ended += by })
+		if v := Judge(h, Limits{}); v.Passed() != passes || len(v.Checks) != 1 || !strings.Contains(v.Checks[0].What, "(50 took a second") {
+			t.Errorf("late by %v: broken %v, checks %v", time.Duration(by), v.Broken, v.Checks)
+		}
+	}
+}
