@@ -70,6 +70,8 @@ type Route struct {
 	// route with the highest value. nil means 100.
 	LocalPref *uint32
 	Prepend   int // number of additional copies of the local ASN in the path; for sessions between different ASes only
+	// Bandwidth is the link bandwidth in bits per second, by which routers weight their ECMP paths (RFC 10005). With 0, none is sent.
+	Bandwidth uint64
 }
 
 // LargeCommunity is a community of three numbers (RFC 8092 3): the ASN that defines its

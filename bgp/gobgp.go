@@ -279,6 +279,9 @@ func (e *engine) path(r Route) (*api.Path, error) {
 		}
 		attrs = append(attrs, pack(&api.LargeCommunitiesAttribute{Communities: large}))
 	}
+	if r.Bandwidth > 0 {
+		attrs = append(attrs, pack(&api.ExtendedCommunitiesAttribute{Communities: []*anypb.Any{pack(linkBandwidth(e.params.localASN, r.Bandwidth))}}))
+	}
 	return &api.Path{Family: family, Nlri: nlri, Pattrs: attrs}, err
 }
 

@@ -89,7 +89,7 @@ func clone(n *uint32) *uint32 {
 // Equal reports whether two routes are equal, with their communities in the
 // same order.
 func (r Route) Equal(o Route) bool {
-	return r.Prefix == o.Prefix && r.NextHop == o.NextHop && r.Prepend == o.Prepend &&
+	return r.Prefix == o.Prefix && r.NextHop == o.NextHop && r.Prepend == o.Prepend && r.Bandwidth == o.Bandwidth &&
 		same(r.MED, o.MED) && same(r.LocalPref, o.LocalPref) &&
 		slices.Equal(r.Communities, o.Communities) && slices.Equal(r.LargeCommunities, o.LargeCommunities)
 }

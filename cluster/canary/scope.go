@@ -92,7 +92,7 @@ func (b *scoping) note(c diff.Change, to config.Config) {
 		}) {
 			b.watch(Subject{Listener, c.Name}, false).removed = true
 		}
-	case diff.KindVIP, diff.KindNeighbor, diff.KindSteering, diff.KindAccessLog, diff.KindTracing:
+	case diff.KindVIP, diff.KindNeighbor, diff.KindNode, diff.KindSteering, diff.KindAccessLog, diff.KindTracing:
 		subject := everything
 		if c.Kind == diff.KindVIP {
 			subject = Subject{c.Kind, c.Name}

@@ -106,6 +106,7 @@ func (c *Checker) Relations(cfg Config) {
 	r.uses()
 	r.forwarding()
 	r.announcers()
+	r.weights()
 	r.minHealthy()
 	r.allLimits()
 	r.acceptZones()

@@ -51,6 +51,8 @@ type Meta struct {
 	// Memory is how much memory the node may use, in bytes, rounded down to a MiB. It is 0 if
 	// this is unknown.
 	Memory uint64
+	// Shifts changes shortly before the node announces another link bandwidth, and again when it does. Routers then move flows.
+	Shifts uint8
 }
 
 // maxUnwell is the largest number of VIPs in Unwell. Each takes four bytes, and the size of the
@@ -98,6 +100,7 @@ const (
 	tagMemory     // uvarint, in MiB
 	tagShortfalls // the filter; empty if no bit is set
 	tagRevision   // uvarint
+	tagShifts     // one byte
 )
 
 const (
@@ -155,6 +158,9 @@ func (m Meta) encode() ([]byte, error) {
 	}
 	if mib := m.Memory >> 20; mib != 0 {
 		field(tagMemory, binary.AppendUvarint(nil, mib))
+	}
+	if m.Shifts != 0 {
+		field(tagShifts, []byte{m.Shifts})
 	}
 	switch {
 	case m.AllUnwell || len(m.Unwell) > maxUnwell:
@@ -221,6 +227,11 @@ func decodeMeta(b []byte) (Meta, error) {
 			m.AppliedVersion, err = decodeNumber(value, "applied version", math.MaxUint64)
 		case tagRevision:
 			m.Revision, err = decodeNumber(value, "revision", math.MaxUint64)
+		case tagShifts:
+			if len(value) != 1 {
+				return Meta{}, fmt.Errorf("%w: a count of shifts of %d bytes", ErrMetaFormat, len(value))
+			}
+			m.Shifts = value[0]
 		case tagLoad:
 			if len(value) != 2 {
 				return Meta{}, fmt.Errorf("%w: a load of %d bytes", ErrMetaFormat, len(value))

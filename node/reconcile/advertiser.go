@@ -29,6 +29,9 @@ type advertiser struct {
 	ranker  plan.Ranker
 	last    *bgp.State // the state that the speaker was last given; nil: it must be given again
 	err     error      // This says why the speaker did not accept the last state.
+
+	weigher  announce.Weigher
+	weighted plan.Weighted
 }
 
 // state returns the state for the speaker in which the node announces those addresses of the running configuration for
@@ -45,7 +48,7 @@ func (a *advertiser) state(running *fsm.Desired, open func(netip.Addr) bool) (bg
 		}
 		a.routes = routes
 	}
-	return a.ranker.Ranked(a.routes.Announced(open), a.ranks), nil
+	return a.weighted.State(a.ranker.Ranked(a.routes.Announced(open), a.ranks), a.weigher.Bandwidths), nil
 }
 
 // update announces the open addresses, if that is a change. With leaving, the routes are the routers' last choice.

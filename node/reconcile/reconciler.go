@@ -215,6 +215,9 @@ func (r *Reconciler) Run(ctx context.Context) error {
 			event = false
 		case <-r.proxy.Changes():
 		case <-sessions:
+			if r.running != nil && r.running.Snapshot.Config.Weighted() {
+				break // A lost session starts slowly.
+			}
 			// No gate depends on a session, so there is no step. But those who wait for the next
 			// View also look at the sessions.
 			r.publish()

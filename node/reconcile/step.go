@@ -37,7 +37,11 @@ func (r *Reconciler) step(ctx context.Context) {
 		r.forward(ctx, now)
 		r.followSite(ctx, now)
 		r.moveGates(now)
-		for _, t := range append(r.gates.Deadlines(r.started), r.trial.next(), r.postponed.until, r.site.switched.Add(siteQuiet)) {
+		r.bgp.weigher.Step(announce.WeightFacts{
+			Self: r.self.Name, Config: &r.running.Snapshot.Config, Open: r.gates.IsOpen, Sessions: r.bgp.speaker.Status,
+			Steered: r.steering != nil && r.steering.Whole(), TakingOver: r.takingOver,
+		}, now)
+		for _, t := range append(r.gates.Deadlines(r.started), r.trial.next(), r.postponed.until, r.site.switched.Add(siteQuiet), r.bgp.weigher.Next) {
 			if t.After(now) && t.Before(next) {
 				next = t
 			}

@@ -35,6 +35,8 @@ type View struct {
 	Shortfalls     member.Shortfalls
 	Handed         *bgp.State      // the state that the speaker has; nil: it has none, or refused it
 	Peering        *uplink.Peering // The speaker has its routes in addition to Handed. nil: the node announces no address of its own.
+	Bandwidths     *announce.Bandwidths
+	Shifts         uint8 // see announce.Weigher
 	Draining       bool
 	Drained        bool
 	SiteDrain      fsm.SitePhase
@@ -86,6 +88,7 @@ func (r *Reconciler) publish() {
 	v := &View{
 		Draining: r.draining, Drained: r.drained, SiteDrain: r.site.Phase, Failure: r.failure, OwnerFailures: r.parts.failures, Unbound: r.parts.ports.unbound, Warnings: r.parts.warnings(),
 		Gates: r.gates.VIPs(), AddressGates: r.gates.Addresses(), Shortfalls: r.gates.Shortfalls(), Handed: r.bgp.last, Peering: r.bgp.peering, replaced: make(chan struct{}),
+		Bandwidths: r.bgp.weigher.Bandwidths, Shifts: r.bgp.weigher.Shifts,
 	}
 	if r.running != nil {
 		v.Version, v.Revision, v.Applied = r.running.Snapshot.Version, r.running.Revision, true

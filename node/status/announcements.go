@@ -269,6 +269,7 @@ func (a announcement) describeAttributes(out *pharosv1.Announcement, to *config.
 	}
 	out.Rank = a.rank
 	out.NextHop, out.Med, out.LocalPreference = words.nextHop.of(r.NextHop), r.MED, r.LocalPref
+	out.LinkBandwidth = r.Bandwidth
 	for _, c := range r.Communities {
 		out.Communities = append(out.Communities, formats.FormatCommunity(c))
 	}

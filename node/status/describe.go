@@ -54,7 +54,7 @@ func describeVIPs(v *reconcile.View, sessions []bgp.SessionStatus) *pharosv1.Nod
 	}
 	carriers := announce.Carriers(sessions)
 	for _, vip := range v.Config.VIPs {
-		out.Vips = append(out.Vips, describeVIP(vip, v.Gates[vip.Name], sessions, carriers))
+		out.Vips = append(out.Vips, describeVIP(vip, v.Gates[vip.Name], v.Bandwidths, sessions, carriers))
 	}
 	return out
 }
@@ -80,7 +80,7 @@ func describeSession(s bgp.SessionStatus, neighbors []config.Neighbor) *pharosv1
 	return out
 }
 
-func describeVIP(vip config.VIP, g announce.Gate, sessions []bgp.SessionStatus, carriers map[netip.Addr][]int) *pharosv1.VIPStatus {
+func describeVIP(vip config.VIP, g announce.Gate, sent *announce.Bandwidths, sessions []bgp.SessionStatus, carriers map[netip.Addr][]int) *pharosv1.VIPStatus {
 	out := &pharosv1.VIPStatus{Name: vip.Name, Addresses: texts(vip.Addresses), Announcing: g.Open, Since: stamp(g.Since)}
 	out.Reasons = append(describeReasons(g.Reasons), describeReasons(g.Overruled)...)
 	if out.Rank = rankName(&vip, g); g.Open && g.Demotion.Code != "" {
@@ -89,6 +89,11 @@ func describeVIP(vip config.VIP, g announce.Gate, sessions []bgp.SessionStatus, 
 	var on []int
 	for _, a := range vip.Addresses {
 		on = append(on, carriers[a]...)
+		for _, i := range carriers[a] {
+			if b := sent.Of(sessions[i].Neighbor, a); b > 0 && (out.LinkBandwidth == 0 || b < out.LinkBandwidth) {
+				out.LinkBandwidth, out.FullLinkBandwidth = b, sent.Full
+			}
+		}
 	}
 	slices.Sort(on)
 	for _, i := range slices.Compact(on) {

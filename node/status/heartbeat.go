@@ -24,7 +24,7 @@ func (r *Reporter) Heartbeat() member.Meta {
 	m := member.Meta{
 		Control: r.Self.Address, Addresses: texts(r.Self.Addresses),
 		Ready: ready(withoutOwnersVIPs(status, v)), Draining: status.Draining, AppliedVersion: status.AppliedVersion, Load: loadPerCore(), Memory: r.Memory,
-		Revision: v.Revision, Shortfalls: new(v.Shortfalls), Partial: len(v.OwnerFailures)+len(v.Unbound) > 0,
+		Revision: v.Revision, Shifts: v.Shifts, Shortfalls: new(v.Shortfalls), Partial: len(v.OwnerFailures)+len(v.Unbound) > 0,
 	}
 	if r.Store.Outdated() != nil {
 		m.Outdated, m.Ready = true, false

@@ -154,12 +154,12 @@ func heard(live []member.Member) []store.Voter {
 }
 
 // unrest returns a number that changes with everything that may make routers move flows to
-// other nodes, as far as this node sees it: which members are alive, what they announce, and
+// other nodes, as far as this node sees it: which members are alive, what they announce and with which bandwidth, and
 // the state of this node's BGP sessions.
 func unrest(live []member.Member, sessions []bgp.SessionStatus) uint64 {
 	h := fnv.New64a()
 	for _, m := range live {
-		_, _ = fmt.Fprintln(h, m.Name, m.Alive, m.Ready, m.Draining, m.AllUnwell, m.Unwell)
+		_, _ = fmt.Fprintln(h, m.Name, m.Alive, m.Ready, m.Draining, m.AllUnwell, m.Shifts, m.Unwell)
 	}
 	for _, s := range sessions {
 		_, _ = fmt.Fprintln(h, s.Neighbor, s.Established, s.Flaps)

@@ -14,7 +14,7 @@ import (
 // Kinds returns the kinds of objects that Select accepts, in the singular.
 func Kinds() []string {
 	return []string{
-		diff.KindVIP, diff.KindNeighbor, diff.KindCertificate, diff.KindListener, diff.KindRoute,
+		diff.KindVIP, diff.KindNeighbor, diff.KindNode, diff.KindCertificate, diff.KindListener, diff.KindRoute,
 		diff.KindPool, diff.KindServer, diff.KindOwner, diff.KindKubernetes, diff.KindSteering, diff.KindHistory, diff.KindRegistry, diff.KindAccessLog, diff.KindTracing,
 	}
 }
@@ -41,6 +41,8 @@ func Select(cfg config.Config, kind, name string) (kindFound string, selected co
 		selected.VIPs, names = pick(cfg.VIPs, name, func(v config.VIP) string { return v.Name })
 	case diff.KindNeighbor:
 		selected.Neighbors, names = pick(cfg.Neighbors, name, func(n config.Neighbor) string { return n.Name })
+	case diff.KindNode:
+		selected.Nodes, names = pick(cfg.Nodes, name, func(n config.Node) string { return n.Name })
 	case diff.KindCertificate:
 		selected.Certificates, names = pick(cfg.Certificates, name, func(c config.Certificate) string { return c.Name })
 	case diff.KindRoute:

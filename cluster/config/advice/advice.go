@@ -20,6 +20,15 @@ func For(c config.Config) []string { return ForChange(config.Config{}, c, nil) }
 func ForChange(present, c config.Config, members []string) []string {
 	all := unannounced(present, c, members)
 	all = append(all, ineffectiveZones(c, members)...)
+	var strangers []string
+	for _, n := range c.Nodes {
+		if len(members) > 0 && !slices.Contains(members, n.Name) {
+			strangers = append(strangers, n.Name)
+		}
+	}
+	if len(strangers) > 0 {
+		all = append(all, fmt.Sprintf("the settings for %s have no effect, because the members of the cluster are %s: correct the names in nodes, or join those nodes", some(strangers), some(members)))
+	}
 	for path := range PlainKeys(c) {
 		all = append(all, path+" "+plainKeysProblem)
 	}

@@ -50,7 +50,7 @@ type Change struct {
 }
 
 // Changes returns the changes from one valid configuration to another. They are sorted by kind, in
-// the order vip, neighbor, certificate, listener, route, pool, server, owner, kubernetes, steering, history, registry,
+// the order vip, neighbor, node, certificate, listener, route, pool, server, owner, kubernetes, steering, history, registry,
 // access_log, tracing, and then by name. Objects are identified by their names, so a new name gives a removal and an addition.
 // The order of objects in the document makes no difference, except for routes, and for those
 // servers whose order decides where traffic goes.
@@ -83,6 +83,7 @@ func changes(from, to config.Config, servers map[string]string) []Change {
 func withoutSharedObjects(from, to config.Config) (config.Config, config.Config) {
 	from.VIPs, to.VIPs = objects.Unshared(from.VIPs, to.VIPs)
 	from.Neighbors, to.Neighbors = objects.Unshared(from.Neighbors, to.Neighbors)
+	from.Nodes, to.Nodes = objects.Unshared(from.Nodes, to.Nodes)
 	from.Certificates, to.Certificates = objects.Unshared(from.Certificates, to.Certificates)
 	from.Listeners, to.Listeners = objects.Unshared(from.Listeners, to.Listeners)
 	from.Pools, to.Pools = objects.Unshared(from.Pools, to.Pools)

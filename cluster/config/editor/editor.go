@@ -33,6 +33,7 @@ func Apply(c config.Config, e Edit) ([]byte, error) {
 
 // Tree is like Apply, but does not write the document.
 func Tree(c config.Config, e Edit) (yamldoc.Node, error) {
+	c, e = e.forNode(c)
 	root := schema.Encode(reflect.ValueOf(c))
 	if e.Add != "" && !e.Remove {
 		err := e.addTo(&root)
@@ -47,6 +48,26 @@ func Tree(c config.Config, e Edit) (yamldoc.Node, error) {
 		err = at.set(e.Path, e.Value)
 	}
 	return root, err
+}
+
+// forNode adapts an edit of nodes.NAME.KEY. A node exists without an entry, so its first key creates the entry, and
+// removing its last key removes the entry.
+func (e Edit) forNode(c config.Config) (config.Config, Edit) {
+	path, ok := strings.CutPrefix(e.Path, "nodes.")
+	name, key, _ := strings.CutLast(path, ".")
+	field := schema.Of(reflect.TypeFor[config.Node]()).ByKey[key]
+	if !ok || field == nil || name == "" || key == "name" || e.Add != "" {
+		return c, e
+	}
+	node, bare := c.Node(name), config.Node{Name: name}
+	if node == bare && !e.Remove && !slices.Contains(c.Nodes, bare) {
+		c.Nodes = append(slices.Clip(c.Nodes), bare)
+	} else if node != bare && e.Remove {
+		if reflect.ValueOf(&node).Elem().Field(field.Index).SetZero(); node == bare {
+			e.Path = "nodes." + name
+		}
+	}
+	return c, e
 }
 
 // addTo appends the new element to its list.

@@ -43,11 +43,13 @@ func Rearranged(rt *rapid.T, c, other config.Config) config.Config {
 
 // Reframed returns a configuration with other VIPs, neighbors or settings.
 func Reframed(rt *rapid.T, c, other config.Config) config.Config {
-	switch rapid.IntRange(0, 2).Draw(rt, "part") {
+	switch rapid.IntRange(0, 3).Draw(rt, "part") {
 	case 0:
 		c.VIPs = rearrangedList(rt, c.VIPs, other.VIPs)
 	case 1:
 		c.Neighbors = rearrangedList(rt, c.Neighbors, other.Neighbors)
+	case 2:
+		c.Nodes = rearrangedList(rt, c.Nodes, other.Nodes)
 	default:
 		other.VIPs, other.Neighbors = c.VIPs, c.Neighbors
 		other.Certificates, other.Listeners, other.Pools = c.Certificates, c.Listeners, c.Pools

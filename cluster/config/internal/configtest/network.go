@@ -73,6 +73,20 @@ func (g *generator) group(a, b *config.VIP) {
 	b.Group = a.Group
 }
 
+// weigh draws weights and slow starts, where they have an effect.
+func (g *generator) weigh(c *config.Config) {
+	for i := range c.Neighbors {
+		if c.EffectiveSteering().On() && g.bool("has slow_start") {
+			c.Neighbors[i].SlowStart = time.Duration(rapid.IntRange(1, 3600).Draw(g.T, "slow_start")) * time.Second
+		}
+	}
+	for _, v := range c.VIPs {
+		if name := "node-of-" + v.Name[:1]; v.Mode == config.ModeBGP && c.Node(name).Weight == 0 && g.bool("has a weight") {
+			c.Nodes = append(c.Nodes, config.Node{Name: name, Weight: rapid.IntRange(1, 100).Draw(g.T, "weight")})
+		}
+	}
+}
+
 func (g *generator) steering() *config.Steering {
 	s := drawRecord[config.Steering](g)
 	return &s

@@ -35,7 +35,7 @@ A node that has no quorum shows its last known configuration. It
 says so on standard error, and as "stale" in -o json.
 
 Neighbors are shown with the BGP session that each node has with them; -o yaml shows only
-the configuration.
+the configuration. "get nodes" shows the zone, weight and ASN of each node.
 
 "get announcements [VIP]" shows each address of each VIP, from each node to each
 neighbor that names the node: the attributes if it is announced, or the reason if
@@ -103,6 +103,9 @@ checks are sealed too.`,
 				if kind == neighborKind {
 					return getNeighbors(ctx, cmd, o, client, snapshot, name, node)
 				}
+				if kind == nodeKind && name == "" && of == nil && o.AsTable() {
+					snapshot.Config.Nodes = withMembers(ctx, client, snapshot.Config)
+				}
 				return o.Show(cmd, snapshot, func(w io.Writer) { configTable(w, kind, snapshot) })
 			})
 		},
@@ -111,4 +114,14 @@ checks are sealed too.`,
 	cmd.Flags().StringVar(&neighbor, "neighbor", "", "show only announcements to this neighbor")
 	cmd.Flags().Uint64Var(&version, "version", 0, "show the configuration of an earlier version: see \"pharos history\"")
 	return cmd
+}
+
+const nodeKind = "node"
+
+// withMembers returns the entries of the list nodes, and the defaults for the other members, sorted by name.
+func withMembers(ctx context.Context, client *client.Client, c config.Config) []config.Node {
+	names, _ := cli.NodeNames(ctx, client) // If the members are unknown, the entries are still of use.
+	names = append(names, cli.Map(c.Nodes, func(n config.Node) string { return n.Name })...)
+	slices.Sort(names)
+	return cli.Map(slices.Compact(names), c.Node)
 }

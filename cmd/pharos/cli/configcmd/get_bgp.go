@@ -100,7 +100,8 @@ type announcementView struct {
 	LocalPreference  *uint32        `json:"local_preference,omitempty"`
 	Communities      []string       `json:"communities,omitempty"`
 	LargeCommunities []string       `json:"large_communities,omitempty"`
-	Reasons          []views.Reason `json:"reasons,omitempty"` // They say why the address is not announced, or soon will not be.
+	LinkBandwidth    uint64         `json:"link_bandwidth,omitempty"` // in bits per second
+	Reasons          []views.Reason `json:"reasons,omitempty"`        // They say why the address is not announced, or soon will not be.
 }
 
 type announcementsView struct {
@@ -131,7 +132,7 @@ func announcementsOf(answer *pharosv1.RoutingResponse) announcementsView {
 			}
 			view.Announcements = append(view.Announcements, announcementView{
 				VIP: a.GetVip(), Prefix: a.GetPrefix(), Node: n.GetNode(), Neighbor: a.GetNeighbor(), Interface: a.GetInterface(), Announced: a.GetAnnounced(),
-				Rank: a.GetRank(), NextHop: a.GetNextHop(), ASPath: a.GetAsPath(), MED: a.Med, LocalPreference: a.LocalPreference,
+				Rank: a.GetRank(), NextHop: a.GetNextHop(), ASPath: a.GetAsPath(), MED: a.Med, LocalPreference: a.LocalPreference, LinkBandwidth: a.GetLinkBandwidth(),
 				Communities: a.GetCommunities(), LargeCommunities: a.GetLargeCommunities(), Reasons: views.ReasonsOf(a.GetReasons()),
 			})
 		}
@@ -173,6 +174,9 @@ func (a announcementView) others() string {
 	}
 	if a.LocalPreference != nil {
 		all = append(all, fmt.Sprintf("local preference %d", *a.LocalPreference))
+	}
+	if a.LinkBandwidth > 0 {
+		all = append(all, "link bandwidth "+views.Bandwidth(a.LinkBandwidth))
 	}
 	return strings.Join(slices.Concat(all, a.Communities, a.LargeCommunities), ", ")
 }

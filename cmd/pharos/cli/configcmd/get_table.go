@@ -24,6 +24,7 @@ func configTable(w io.Writer, kind string, snapshot config.Snapshot) {
 	}{
 		{"vip", false, vipTable},
 		{"neighbor", false, neighborTable},
+		{"node", len(cfg.Nodes) == 0, nodeTable},
 		{"certificate", len(cfg.Certificates) == 0, certificateTable},
 		{"listener", false, listenerTable},
 		{"route", !hasRoutes(cfg), routeTable},
@@ -92,6 +93,17 @@ func neighborTable(w io.Writer, config config.Config) {
 	cli.Row(w, "NEIGHBOR", "ADDRESS", "ASN", "LOCAL ASN", "NODES")
 	for _, n := range config.Neighbors {
 		cli.Row(w, n.Name, n.Address, n.ASN, n.LocalASN, cli.List(n.Nodes))
+	}
+}
+
+func nodeTable(w io.Writer, cfg config.Config) {
+	cli.Row(w, "NODE", "ZONE", "WEIGHT", "ASN")
+	for _, n := range cfg.Nodes {
+		var asn any = ""
+		if n.ASN != 0 {
+			asn = n.ASN
+		}
+		cli.Row(w, n.Name, n.Zone, n.EffectiveWeight(), asn)
 	}
 }
 

@@ -72,6 +72,9 @@ func (o completer) path(cmd *cobra.Command, args []string, begun string) ([]stri
 		if err != nil {
 			return nil, err
 		}
+		if strings.HasPrefix(before+".", "nodes.") {
+			snapshot.Config.Nodes = withMembers(ctx, client, snapshot.Config)
+		}
 		for _, step := range editor.Next(snapshot.Config, before) {
 			if path := strings.TrimPrefix(before+"."+step, "."); strings.HasPrefix(path, begun) {
 				paths = append(paths, path)

@@ -181,3 +181,17 @@ func (v VIP) announced() string {
 	}
 	return "only " + cli.List(told)
 }
+
+// Bandwidth returns a link bandwidth in bits per second as text.
+func Bandwidth(bits uint64) string { return fmt.Sprintf("%g Mbit/s", float64(bits)/1e6) }
+
+// bandwidth returns the end of the sentence that says where the VIP is announced.
+func (v VIP) bandwidth() string {
+	switch v.LinkBandwidth {
+	case 0:
+		return ""
+	case v.FullLinkBandwidth:
+		return " with link bandwidth " + Bandwidth(v.LinkBandwidth)
+	}
+	return fmt.Sprintf(" with link bandwidth %s, rising to %s (slow start)", Bandwidth(v.LinkBandwidth), Bandwidth(v.FullLinkBandwidth))
+}

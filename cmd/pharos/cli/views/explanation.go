@@ -58,7 +58,7 @@ func ExplainTable(w io.Writer, vip string, views []Explanation, now time.Time) {
 		case v.VIP.Announcing:
 			announcing++
 			fmt.Fprintf(w, "%s: announces %s%s\n", v.Node, cli.List(v.VIP.told()), since(v.VIP.Since))
-			fmt.Fprintf(w, "    announced to %s\n", cli.List(v.VIP.Neighbors))
+			fmt.Fprintf(w, "    announced to %s%s\n", cli.List(v.VIP.Neighbors), v.VIP.bandwidth())
 			if r := v.VIP.RankReason; r != nil {
 				fmt.Fprintf(w, "    with rank %s, because of %s%s: %s\n", v.VIP.Rank, r.Code, age(r.Since, now), r.Message)
 			} else if v.VIP.Rank != "" {

@@ -33,6 +33,9 @@ type VIP struct {
 	Rank       string     `json:"rank,omitempty"` // among the sites that announce the VIP
 	RankReason *Reason    `json:"rank_reason,omitempty"`
 	ARP        *arpStatus `json:"arp,omitempty"` // only for a VIP in ARP mode
+	// LinkBandwidth is the lowest of the announced routes, in bits per second. It is below FullLinkBandwidth during a slow start.
+	LinkBandwidth     uint64 `json:"link_bandwidth,omitempty"`
+	FullLinkBandwidth uint64 `json:"full_link_bandwidth,omitempty"`
 	// open says that the node has no reason of its own not to announce the VIP.
 	open bool
 	// AddressStatus is missing where the node could not be asked.
@@ -172,6 +175,7 @@ func vipOf(v *pharosv1.VIPStatus) VIP {
 	view := VIP{
 		Name: v.GetName(), Addresses: v.GetAddresses(), Announcing: v.GetAnnouncing(),
 		Since: cli.Timestamp(v.GetSince()), Neighbors: v.GetNeighbors(), Rank: v.GetRank(),
+		LinkBandwidth: v.GetLinkBandwidth(), FullLinkBandwidth: v.GetFullLinkBandwidth(),
 	}
 	if r := v.GetRankReason(); r != nil {
 		view.RankReason = new(reasonOf(r))
