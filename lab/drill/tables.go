@@ -59,17 +59,27 @@ func (r *routes) shown(out []byte) error {
 func (r *routes) nodes(known map[string]string) []string {
 	names := []string{}
 	for _, h := range r.table.Hops() {
-		name, ok := known[h.Gateway.WithZone("").String()]
-		if !ok {
-			name, ok = known["%"+h.Device]
-		}
-		if !ok {
-			name = h.String()
-		}
-		names = append(names, name)
+		names = append(names, nodeAt(h, known))
 	}
 	slices.Sort(names)
 	return names
+}
+
+func nodeAt(h fib.NextHop, known map[string]string) string {
+	return cmp.Or(known[h.Gateway.WithZone("").String()], known["%"+h.Device], h.String())
+}
+
+// weightsOf returns the nodes' weights in a router's table. It returns nil if no next hop has one.
+func weightsOf(t table, known map[string]string) map[string]int {
+	r, routed := t.(*routes)
+	if !routed || !slices.ContainsFunc(r.table.Hops(), func(h fib.NextHop) bool { return h.Extra > 0 }) {
+		return nil
+	}
+	weights := map[string]int{}
+	for _, h := range r.table.Hops() {
+		weights[nodeAt(h, known)] += 1 + h.Extra
+	}
+	return weights
 }
 
 // ShowRoute returns the command that prints a router's route to a VIP.

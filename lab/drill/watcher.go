@@ -98,7 +98,7 @@ func (w *watcher) start(ctx context.Context) (wait func(), err error) {
 	if err == nil {
 		w.mu.Lock()
 		err = w.table.shown(shown)
-		w.changes = []oracle.NextHops{{At: time.Now(), Nodes: w.nodes()}}
+		w.changes = []oracle.NextHops{{At: time.Now(), Nodes: w.nodes(), Weights: weightsOf(w.table, w.names())}}
 		w.mu.Unlock()
 	}
 	if err != nil {
@@ -138,7 +138,7 @@ func (w *watcher) take(line string) {
 		return
 	}
 	if changed {
-		w.changes = append(w.changes, oracle.NextHops{At: w.clock.ours(at, time.Now()), Nodes: w.nodes()})
+		w.changes = append(w.changes, oracle.NextHops{At: w.clock.ours(at, time.Now()), Nodes: w.nodes(), Weights: weightsOf(w.table, w.names())})
 		w.wake()
 	}
 }

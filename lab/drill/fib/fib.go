@@ -23,6 +23,8 @@ var ErrFormat = monitor.ErrFormat
 type NextHop struct {
 	Gateway netip.Addr // not valid for a route on the link itself
 	Device  string
+	// Extra is by how much its weight in ECMP exceeds 1, which is how the kernel stores it.
+	Extra int
 }
 
 func (n NextHop) String() string {
@@ -110,6 +112,13 @@ func (e *Event) attributes(words []string) error {
 			}
 			hop.Device, seen = value, true
 			i++
+		case "weight":
+			weight, err := strconv.ParseUint(value, 10, 16)
+			if err != nil {
+				return fmt.Errorf("%w: weight: %w", ErrFormat, err)
+			}
+			hop.Extra = max(int(weight)-1, 0)
+			i++
 		case "metric":
 			metric, err := strconv.ParseUint(value, 10, 32)
 			if err != nil {
@@ -133,6 +142,7 @@ func (e *Event) attributes(words []string) error {
 func ParseRoutes(out []byte, at time.Time) ([]Event, error) {
 	type hop struct {
 		Gateway, Dev string
+		Weight       int
 		Via          *struct{ Host string }
 	}
 	var routes []struct {
@@ -174,7 +184,7 @@ func ParseRoutes(out []byte, at time.Time) ([]Event, error) {
 			if err != nil && h.Gateway != "" {
 				return nil, fmt.Errorf("%w: gateway: %w", ErrFormat, err)
 			}
-			e.Hops = append(e.Hops, NextHop{gateway, h.Dev})
+			e.Hops = append(e.Hops, NextHop{gateway, h.Dev, max(h.Weight-1, 0)})
 		}
 		events = append(events, e)
 	}
@@ -230,7 +240,9 @@ func (t *Table) Apply(e Event) (Change, bool) {
 		delete(t.routes, e.Metric)
 	default:
 		// For IPv6, the kernel deletes single next hops of a route, with one event for each.
-		left := slices.DeleteFunc(slices.Clone(t.routes[e.Metric]), func(h NextHop) bool { return slices.Contains(e.Hops, h) })
+		left := slices.DeleteFunc(slices.Clone(t.routes[e.Metric]), func(h NextHop) bool {
+			return slices.ContainsFunc(e.Hops, func(gone NextHop) bool { return gone.Gateway == h.Gateway && gone.Device == h.Device })
+		})
 		if t.routes[e.Metric] = left; len(left) == 0 {
 			delete(t.routes, e.Metric)
 		}

@@ -105,6 +105,8 @@ type NextHops struct {
 	// Nodes are sorted names, or addresses if the name is not known. It is empty if there is
 	// no route, if the route discards packets, or if there is no such neighbor.
 	Nodes []string
+	// Weights has the router's weight for each of the Nodes. It is nil if they have none.
+	Weights map[string]int
 }
 
 // Check is the result of something that was tried as an operator would.
@@ -260,7 +262,8 @@ type Spread struct {
 	Shares []Share // sorted by name
 	// Deviation is the largest difference between a node's share and an even one, in percent
 	// of the even one. It includes all nodes that were the router's next hops then, and any
-	// other with connections. A node without connections has 100.
+	// other with connections. A node without connections has 100. If the router has weights, an even
+	// share is one in proportion to them.
 	Deviation float64
 }
 

@@ -45,7 +45,7 @@ func (j *judge) windows() {
 	j.back = back
 	for i := range j.v.Windows {
 		j.v.Windows[i].Latency = latencyOf(latencies[i])
-		j.v.Windows[i].Spread = spreadOf(carried[i], j.hopsAt(j.until(i)))
+		j.v.Windows[i].Spread = spreadOf(carried[i], j.routeAt(j.until(i)))
 	}
 }
 
@@ -166,15 +166,14 @@ func (j *judge) hopsChanged(window int) (at time.Duration, hops []string, change
 	return 0, nil, false
 }
 
-// hopsAt returns the nodes that were the router's next hops at a time.
-func (j *judge) hopsAt(ns int64) []string {
-	var names []string
+// routeAt returns the nodes that were the router's next hops at a time.
+func (j *judge) routeAt(ns int64) (route NextHops) {
 	for i, c := range j.h.Router {
 		if c.At.UnixNano() <= ns || i == 0 {
-			names = c.Nodes
+			route = c
 		}
 	}
-	return names
+	return route
 }
 
 func (j *judge) router() {
@@ -204,8 +203,8 @@ func (j *judge) others() (out []*judge) {
 	return out
 }
 
-// spreadOf returns the share of each node. expected are the nodes that should have one.
-func spreadOf(carried map[string]int, expected []string) Spread {
+// spreadOf returns the share of each node. route has the nodes that should have one.
+func spreadOf(carried map[string]int, route NextHops) Spread {
 	total := 0
 	for _, n := range carried {
 		total += n
@@ -213,12 +212,16 @@ func spreadOf(carried map[string]int, expected []string) Spread {
 	if total == 0 {
 		return Spread{}
 	}
-	names := slices.AppendSeq(slices.Clone(expected), maps.Keys(carried))
+	names := slices.AppendSeq(slices.Clone(route.Nodes), maps.Keys(carried))
 	slices.Sort(names)
 	names = slices.Compact(names)
 	var s Spread
-	even := 1 / float64(len(names))
+	weights := 0
 	for _, name := range names {
+		weights += max(route.Weights[name], 1)
+	}
+	for _, name := range names {
+		even := float64(max(route.Weights[name], 1)) / float64(weights)
 		share := float64(carried[name]) / float64(total)
 		s.Shares = append(s.Shares, Share{Node: name, Count: carried[name], Fraction: share})
 		s.Deviation = max(s.Deviation, 100*math.Abs(share-even)/even)

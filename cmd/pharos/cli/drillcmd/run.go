@@ -202,7 +202,8 @@ func newSpreadCommand() *cobra.Command {
 		Use:   "spread",
 		Short: "Measure how new connections spread over the nodes",
 		Long: `Open many connections to a VIP, and count how many each node receives. The exit code
-is 1 if a node's share deviates from an even one by more than --max-deviation.`,
+is 1 if a node's share deviates from an even one by more than --max-deviation.
+If the router has weights for the nodes, an even share is one in proportion to them.`,
 		Args: drillArgs(cobra.NoArgs),
 		RunE: flags.inEnvironment(func(cmd *cobra.Command, _ []string) error {
 			env, err := flags.environment(cmd.Context())
