@@ -18,7 +18,7 @@ func full() Meta {
 		Unwell:     []uint32{VIPHash("web"), VIPHash("dns")},
 		Apart:      &Apart{IPv6: true, Unwell: []uint32{7}},
 		Shortfalls: &Shortfalls{3: 1, 127: 128},
-		Build:      1 << 60, Outdated: true, LogFailed: true, Memory: 256 << 20, Revision: 300,
+		Build:      1 << 60, Outdated: true, LogFailed: true, Memory: 256 << 20, Revision: 300, Shifts: 200,
 	}
 }
 

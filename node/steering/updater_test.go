@@ -29,6 +29,7 @@ func TestUnrest(t *testing.T) {
 		"dead":     {Meta: member.Meta{Name: "n1", Ready: true}},
 		"draining": {Meta: member.Meta{Name: "n1", Ready: true, Draining: true}, Alive: true},
 		"unwell":   {Meta: member.Meta{Name: "n1", Ready: true, Unwell: []uint32{1}}, Alive: true},
+		"shifting": {Meta: member.Meta{Name: "n1", Ready: true, Shifts: 1}, Alive: true},
 		"lost":     {Meta: member.Meta{Name: "n1"}, Alive: true},
 	} {
 		if unrest([]member.Member{m}, sessions) == calm {

@@ -26,6 +26,8 @@ func TestAdviceAboutVIPsWithoutNeighbors(t *testing.T) {
 		{"no node has IPv6", "", dual + tor + ", next_hops: {n1: [10.0.0.2], n2: [10.0.0.3]}}]", "", "only partly announced, because no neighbor has an IPv6 next hop"},
 		{"the only family is lost", web + tor + "}]", web + tor + ", next_hops: {n1: ['2001:db8::2']}}]", "n1", "withdrawn and become unreachable, because no neighbor has an IPv4"},
 		{"a selected node has no neighbor", "", "vips: [{name: web, addresses: [192.0.2.1], nodes: [n1, n3]}]\n" + tor + "}]", "", "there is no BGP neighbor for n3"},
+		{"a weight for a member", "", web + tor + "}]\nnodes: [{name: n1, weight: 2}]", "n1 n2", ""},
+		{"a weight for a stranger", "", web + tor + "}]\nnodes: [{name: n7, weight: 2}]", "n1 n2", "the settings for n7 have no effect, because the members of the cluster are n1, n2"},
 		{"the members have other names", "", web + tor + "}]", "lb1 lb2", "will not be announced, because no member of the cluster (lb1, lb2)"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -250,3 +250,26 @@ func TestAReplacedElementLosesAnOptionalName(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestANodesEntryComesAndGoesWithItsKeys(t *testing.T) {
+	c, err := config.Parse("test", []byte(settable))
+	for _, step := range []struct {
+		edit editor.Edit
+		want []config.Node
+	}{
+		{editor.Edit{Path: "nodes.lb1.example.weight", Value: "4"}, []config.Node{{Name: "lb1.example", Weight: 4}}},
+		{editor.Edit{Path: "nodes.lb1.weight", Value: "2"}, []config.Node{{Name: "lb1.example", Weight: 4}, {Name: "lb1", Weight: 2}}},
+		{editor.Edit{Path: "nodes.lb1.example.weight", Remove: true}, []config.Node{{Name: "lb1", Weight: 2}}},
+		{editor.Edit{Path: "nodes.lb1.zone", Value: "east"}, []config.Node{{Name: "lb1", Zone: "east", Weight: 2}}},
+		{editor.Edit{Path: "nodes.lb1.zone", Remove: true}, []config.Node{{Name: "lb1", Weight: 2}}},
+		{editor.Edit{Path: "nodes.lb1.weight", Remove: true}, nil},
+	} {
+		var document []byte
+		if document, err = editor.Apply(c, step.edit); err == nil {
+			c, err = config.Parse("test", document)
+		}
+		if err != nil || !slices.Equal(c.Nodes, step.want) {
+			t.Fatalf("after %+v: %v, %v; want %v", step.edit, c.Nodes, err, step.want)
+		}
+	}
+}

@@ -355,11 +355,20 @@ func TestSpread(t *testing.T) {
 		{"nothing", nil, []string{"n1"}, 0, 0},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			s := spreadOf(tc.carried, tc.expected)
+			s := spreadOf(tc.carried, NextHops{Nodes: tc.expected})
 			if d := s.Deviation - tc.want; d > 1e-9 || d < -1e-9 || len(s.Shares) != tc.shares {
 				t.Errorf("%+v, want a deviation of %v over %d", s, tc.want, tc.shares)
 			}
 		})
+	}
+}
+
+func TestTheSpreadIsJudgedByTheRoutersWeights(t *testing.T) {
+	route := NextHops{Nodes: []string{"n1", "n2"}, Weights: map[string]int{"n1": 25, "n2": 75}}
+	for n1, want := range map[int]float64{10: 0, 20: 100} {
+		if s := spreadOf(map[string]int{"n1": n1, "n2": 40 - n1}, route); s.Deviation != want {
+			t.Errorf("%+v, want a deviation of %v", s, want)
+		}
 	}
 }
 
