@@ -41,3 +41,10 @@ func TestAChangeOfShortfallsIsSentAtOnce(t *testing.T) {
 		t.Errorf("sent: %v, after %v", tell, wait)
 	}
 }
+
+// The others must look for the owners of UDP flows before the routers move them.
+func TestANoticeOfANewBandwidthIsSentAtOnce(t *testing.T) {
+	if wait, tell := due(Meta{}, Meta{Shifts: 1}, time.Second); !tell || wait > 0 {
+		t.Errorf("sent: %v, after %v", tell, wait)
+	}
+}
