@@ -82,8 +82,13 @@ func TestUnequalNodes(t *testing.T) {
 	calm := time.Now().Add(idle + time.Second)
 	during("the nodes' calm", func() bool { return time.Now().After(calm) })
 
-	s.must("n1", "pharos", "set", "nodes.n2.weight", "4")
-	s.must("n1", "pharos", "set", "nodes.n3.weight", "9")
+	var out string
+	for _, command := range openManual(t).block(t, "routers", "pharos set nodes.") {
+		out = s.must("n1", strings.Fields(command)...)
+	}
+	if !strings.Contains(strings.Join(strings.Fields(out), " "), "n1 - 1 - n2 - 4 - n3 - 9 -") {
+		t.Errorf("get nodes shows:\n%s", out)
+	}
 	during("the weights 1:4:9", func() bool { return s.weighs(1, 4, 9) })
 
 	s.must("n1", "pharos", "set", "neighbors.tor1-n3.slow_start", "8s")
@@ -95,9 +100,6 @@ func TestUnequalNodes(t *testing.T) {
 	during("the full weight of n3", func() bool { return s.weighs(1, 4, 9) })
 	if out := s.must("n1", "pharos", "get", "announcements", "--node", "n3", "-o", "wide"); strings.Count(out, "link bandwidth 9 Mbit/s") != 2 {
 		t.Errorf("get announcements does not show the bandwidth:\n%s", out)
-	}
-	if out := strings.Join(strings.Fields(s.must("n1", "pharos", "get", "nodes")), " "); !strings.Contains(out, "n1 - 1 - n2 - 4 - n3 - 9 -") {
-		t.Errorf("get nodes shows %q", out)
 	}
 	// Equal shares would deviate by 367 %. The limit leaves room for chance.
 	if r := s.conclusive(t, s.binary, "drill", "spread", "--lab", s.name, "--connections", "1000", "--max-deviation", "60", "--max-late", "900ms"); r.code != 0 {
