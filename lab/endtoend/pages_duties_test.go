@@ -33,6 +33,8 @@ var duties = []duty{
 	{"TestTheManualsLabs", "routers", "bin/pharos "},
 	{"TestTheManualsLabs", "upgrade", "bin/pharos "},
 	{"TestTheManualsSites", "sites", ""},
+	{"TestUnequalNodes", "routers", "pharos set nodes."},
+	{"TestUnequalNodes", "routers", "pharos get nodes"},
 	{"TestTheManualsRecipes", "recipes", ""},
 	{"TestTheManualsRecipes", "recipes", "listeners:"},
 	{"TestTheManualsPipeline", "git", "pharos token create"},

@@ -4998,18 +4998,22 @@ func (x *Reason) GetSince() *timestamppb.Timestamp {
 }
 
 type VIPStatus struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Addresses     []string               `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
-	Announcing    bool                   `protobuf:"varint,3,opt,name=announcing,proto3" json:"announcing,omitempty"`                  // the gate is open
-	Reasons       []*Reason              `protobuf:"bytes,4,rep,name=reasons,proto3" json:"reasons,omitempty"`                         // the reasons against announcing; the node may announce in spite of them
-	Since         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`                             // when the gate last opened or closed
-	Neighbors     []string               `protobuf:"bytes,6,rep,name=neighbors,proto3" json:"neighbors,omitempty"`                     // established sessions that carry it
-	Arp           *ARPStatus             `protobuf:"bytes,7,opt,name=arp,proto3" json:"arp,omitempty"`                                 // set only for a VIP in mode arp
-	Rank          string                 `protobuf:"bytes,8,opt,name=rank,proto3" json:"rank,omitempty"`                               // active, standby, degraded, degraded standby, drained or down; empty for the best rank of a VIP without site
-	RankReason    *Reason                `protobuf:"bytes,9,opt,name=rank_reason,json=rankReason,proto3" json:"rank_reason,omitempty"` // why the rank is worse than the configured one
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Name       string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Addresses  []string               `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	Announcing bool                   `protobuf:"varint,3,opt,name=announcing,proto3" json:"announcing,omitempty"`                  // the gate is open
+	Reasons    []*Reason              `protobuf:"bytes,4,rep,name=reasons,proto3" json:"reasons,omitempty"`                         // the reasons against announcing; the node may announce in spite of them
+	Since      *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`                             // when the gate last opened or closed
+	Neighbors  []string               `protobuf:"bytes,6,rep,name=neighbors,proto3" json:"neighbors,omitempty"`                     // established sessions that carry it
+	Arp        *ARPStatus             `protobuf:"bytes,7,opt,name=arp,proto3" json:"arp,omitempty"`                                 // set only for a VIP in mode arp
+	Rank       string                 `protobuf:"bytes,8,opt,name=rank,proto3" json:"rank,omitempty"`                               // active, standby, degraded, degraded standby, drained or down; empty for the best rank of a VIP without site
+	RankReason *Reason                `protobuf:"bytes,9,opt,name=rank_reason,json=rankReason,proto3" json:"rank_reason,omitempty"` // why the rank is worse than the configured one
+	// These are in bits per second, and 0 without weights. link_bandwidth is the lowest of the announced
+	// routes. It is below full_link_bandwidth during a slow start.
+	LinkBandwidth     uint64 `protobuf:"varint,10,opt,name=link_bandwidth,json=linkBandwidth,proto3" json:"link_bandwidth,omitempty"`
+	FullLinkBandwidth uint64 `protobuf:"varint,11,opt,name=full_link_bandwidth,json=fullLinkBandwidth,proto3" json:"full_link_bandwidth,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *VIPStatus) Reset() {
@@ -5103,6 +5107,20 @@ func (x *VIPStatus) GetRankReason() *Reason {
 		return x.RankReason
 	}
 	return nil
+}
+
+func (x *VIPStatus) GetLinkBandwidth() uint64 {
+	if x != nil {
+		return x.LinkBandwidth
+	}
+	return 0
+}
+
+func (x *VIPStatus) GetFullLinkBandwidth() uint64 {
+	if x != nil {
+		return x.FullLinkBandwidth
+	}
+	return 0
 }
 
 // ARPStatus is whether a node answers for a VIP on its link, and why.
@@ -5536,7 +5554,8 @@ type Announcement struct {
 	// For a VIP in mode arp, this replaces the neighbor, and says where the node answers for the
 	// address. The field announced then says whether this node answers for it now.
 	Interface     string `protobuf:"bytes,12,opt,name=interface,proto3" json:"interface,omitempty"`
-	Rank          string `protobuf:"bytes,13,opt,name=rank,proto3" json:"rank,omitempty"` // as in VIPStatus
+	Rank          string `protobuf:"bytes,13,opt,name=rank,proto3" json:"rank,omitempty"`                                         // as in VIPStatus
+	LinkBandwidth uint64 `protobuf:"varint,14,opt,name=link_bandwidth,json=linkBandwidth,proto3" json:"link_bandwidth,omitempty"` // in bits per second; 0: none is sent
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5660,6 +5679,13 @@ func (x *Announcement) GetRank() string {
 		return x.Rank
 	}
 	return ""
+}
+
+func (x *Announcement) GetLinkBandwidth() uint64 {
+	if x != nil {
+		return x.LinkBandwidth
+	}
+	return 0
 }
 
 type RoutingRequest struct {
@@ -15476,7 +15502,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x06Reason\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x120\n" +
-	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\xca\x02\n" +
+	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\xa1\x03\n" +
 	"\tVIPStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x1e\n" +
@@ -15489,7 +15515,10 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x03arp\x18\a \x01(\v2\x14.pharos.v1.ARPStatusR\x03arp\x12\x12\n" +
 	"\x04rank\x18\b \x01(\tR\x04rank\x122\n" +
 	"\vrank_reason\x18\t \x01(\v2\x11.pharos.v1.ReasonR\n" +
-	"rankReason\"\xa2\x02\n" +
+	"rankReason\x12%\n" +
+	"\x0elink_bandwidth\x18\n" +
+	" \x01(\x04R\rlinkBandwidth\x12.\n" +
+	"\x13full_link_bandwidth\x18\v \x01(\x04R\x11fullLinkBandwidth\"\xa2\x02\n" +
 	"\tARPStatus\x12\x12\n" +
 	"\x04held\x18\x01 \x01(\bR\x04held\x12\x16\n" +
 	"\x06holder\x18\x02 \x01(\tR\x06holder\x12\x12\n" +
@@ -15531,7 +15560,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x06reason\x18\t \x01(\tR\x06reason\x12$\n" +
 	"\rdiscriminator\x18\n" +
 	" \x01(\rR\rdiscriminator\x121\n" +
-	"\x14remote_discriminator\x18\v \x01(\rR\x13remoteDiscriminator\"\xb8\x03\n" +
+	"\x14remote_discriminator\x18\v \x01(\rR\x13remoteDiscriminator\"\xdf\x03\n" +
 	"\fAnnouncement\x12\x10\n" +
 	"\x03vip\x18\x01 \x01(\tR\x03vip\x12\x1a\n" +
 	"\bneighbor\x18\x02 \x01(\tR\bneighbor\x12\x16\n" +
@@ -15546,7 +15575,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	" \x03(\tR\vcommunities\x12+\n" +
 	"\x11large_communities\x18\v \x03(\tR\x10largeCommunities\x12\x1c\n" +
 	"\tinterface\x18\f \x01(\tR\tinterface\x12\x12\n" +
-	"\x04rank\x18\r \x01(\tR\x04rankB\x06\n" +
+	"\x04rank\x18\r \x01(\tR\x04rank\x12%\n" +
+	"\x0elink_bandwidth\x18\x0e \x01(\x04R\rlinkBandwidthB\x06\n" +
 	"\x04_medB\x13\n" +
 	"\x11_local_preference\"\xa4\x01\n" +
 	"\x0eRoutingRequest\x12\x12\n" +
