@@ -78,11 +78,13 @@ func siteDrain() Scenario {
 the other sites. Then "pharos undrain --site" returns it to service. --node selects the site, by its name or by one of
 its machines.
 
-Judged: no new connection fails, and the site carries connections again. Sites share no connections, so an established
-connection is reset if the router moves it to another site. It counts as cut instead of failed, but only if the
-recorded route changes prove it; --max-cut limits them.`,
+Judged: no new connection fails or takes more than 3 s, and the site carries connections again. The report counts those
+that waited a second, because the site ignores SYNs while the routers switch. Sites share no connections, so an
+established connection is reset if the router moves it to another site. It counts as cut instead of failed, but only if
+the recorded route changes prove it; --max-cut limits them.`,
 		Kind: SiteDrain, Sites: true, Holds: siteHeld, Inject: "drain", Revert: "undrain",
 		Patience: 3 * time.Second, // The site ignores SYNs around the switch, and clients repeat them after a second.
-		Limits: limitsOfAPlannedChange(),
+		Demands:  func(Plan) []oracle.Demand { return []oracle.Demand{oracle.LateWithin{Limit: 3 * time.Second}} },
+		Limits:   limitsOfAPlannedChange(),
 	}
 }
