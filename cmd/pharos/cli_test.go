@@ -234,7 +234,6 @@ func TestGoldens(t *testing.T) {
 		{name: "server-weight-nothing", args: "server weight app/b1"},
 		{name: "server-alone", args: "server"},
 		{name: "server-add", args: "server add app/b3 10.0.23.2:8080 --weight 2"},
-		{name: "server-add-zone", args: "server add app/b3 10.0.23.2:8080 --zone east"},
 		{name: "server-add-known", args: "server add app/b1 10.0.23.2:8080"},
 		{name: "server-add-pool", args: "server add apq/b1 10.0.23.2:8080"},
 		{name: "server-add-nothing", args: "server add app/b3"},

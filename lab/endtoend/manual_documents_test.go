@@ -54,6 +54,8 @@ func (r *reader) appliesConfigurations() {
 
 	r.applies(r.manual.document(r.t, "pools", "servers_from"))
 	r.sees("n1", "pharos server list | grep found", "10.0.22.2:8080")
+	r.applies(r.manual.document(r.t, "pools", "zone: east"))
+	r.sees("n1", "pharos server list | grep 'west1 *west'", "n1, n2")
 
 	r.put("/srv/www/assets/site.css", strings.Repeat("p { color: teal }\n", 200))
 	r.applies(r.document("compress:"))

@@ -151,5 +151,7 @@ listeners:
 	shows("less than half of zone east is available", "pharos", "status")
 
 	s.must("n1", "pharos", "set", "--wait", "pools.checked.servers.west9200.zone", "east")
+	s.must("n1", "pharos", "server", "add", "unchecked/new", "10.0.21.2:9300", "--zone", "west")
 	shows("checked/west9200 10.0.21.2:9200 1 no east", "pharos", "get", "servers")
+	shows("unchecked/new 10.0.21.2:9300 1 no west", "pharos", "get", "servers")
 }

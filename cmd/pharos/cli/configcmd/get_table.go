@@ -217,14 +217,19 @@ func poolTable(w io.Writer, config config.Config) {
 }
 
 func configuredServerTable(w io.Writer, config config.Config) {
-	cli.Row(w, "SERVER", "ADDRESS", "WEIGHT", "BACKUP")
+	columns := 4
+	for range config.ZonedPools() {
+		columns = 5
+	}
+	row := func(cells ...any) { cli.Row(w, cells[:columns]...) }
+	row("SERVER", "ADDRESS", "WEIGHT", "BACKUP", "ZONE")
 	for _, p := range config.Pools {
 		for _, s := range p.Servers {
 			weight := 1
 			if s.Weight != nil {
 				weight = *s.Weight
 			}
-			cli.Row(w, p.Name+"/"+s.Name, s.Address, weight, cli.YesNo(s.Backup))
+			row(p.Name+"/"+s.Name, s.Address, weight, cli.YesNo(s.Backup), s.Zone)
 		}
 	}
 }
