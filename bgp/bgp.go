@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/bgp/bfd"
+	"github.com/pharos-lb/pharos/bgp/discover"
 	"github.com/pharos-lb/pharos/bgp/relay"
 )
 
@@ -25,12 +26,13 @@ type State struct {
 // Neighbor has the settings of one session and the routes to announce on it.
 type Neighbor struct {
 	Name         string
-	Address      netip.Addr
-	Port         uint16        // port of the router or, with Passive, of this node
-	ASN          uint32        // ASN of the router
-	LocalASN     uint32        // ASN of this node on this session
-	HoldTime     time.Duration // whole seconds, at least 3s (RFC 4271 4.2); the keepalive interval is a third of it
-	ConnectRetry time.Duration // whole seconds, at least 1s
+	Address      netip.Addr      // invalid with Discover
+	Discover     discover.Target // where to find a router without an Address; not with Passive
+	Port         uint16          // port of the router or, with Passive, of this node
+	ASN          uint32          // ASN of the router; 0: any other than LocalASN
+	LocalASN     uint32          // ASN of this node on this session
+	HoldTime     time.Duration   // whole seconds, at least 3s (RFC 4271 4.2); the keepalive interval is a third of it
+	ConnectRetry time.Duration   // whole seconds, at least 1s
 	// Password is the key for signing the TCP segments of the session (TCP-MD5, RFC
 	// 2385). If it is empty, they are not signed.
 	Password relay.Password
@@ -61,7 +63,7 @@ type Neighbor struct {
 // Route is one prefix with its path attributes.
 type Route struct {
 	Prefix      netip.Prefix
-	NextHop     netip.Addr // in the prefix's family; must always be set
+	NextHop     netip.Addr // in the prefix's family, or unspecified for the session's local address (RFC 8950)
 	Communities []uint32   // RFC 1997
 	// LargeCommunities are for ASNs that do not fit into two octets.
 	LargeCommunities []LargeCommunity // RFC 8092
@@ -83,6 +85,8 @@ type LargeCommunity struct {
 // SessionStatus is the status of the session with one neighbor.
 type SessionStatus struct {
 	Neighbor    string
+	Address     netip.Addr // of the router; invalid while none is found
+	ASN         uint32     // of the router; 0 while an external one is unknown
 	Established bool
 	State       string // RFC 4271 8.2.2, in lower case: idle, connect, active, opensent, openconfirm, established
 	// Since is when the session last entered or left the state established. It is zero if that has never happened.

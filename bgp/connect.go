@@ -46,7 +46,12 @@ type entry struct {
 func (s *session) options() transport {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.transport
+	return s.transport.to(s.found.Router)
+}
+
+func (t transport) to(router netip.Addr) transport {
+	t.Router = router
+	return t
 }
 
 // tune updates the session's transport settings and the list of the node's own
@@ -69,7 +74,7 @@ func (s *session) tune(t transport, own []netip.Addr) {
 		s.log.Warn("cannot listen for the router's connection", "error", err) // run will try again
 	}
 	if l != nil {
-		if err := t.Change(l.router); err != nil {
+		if err := s.options().Change(l.router); err != nil {
 			s.log.Warn("could not change the options of the BGP connection", "error", err)
 		}
 	}
@@ -81,7 +86,7 @@ func (s *session) connect(ctx context.Context) (*net.TCPConn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	s.mu.Lock()
-	t := s.transport
+	t := s.transport.to(s.found.Router)
 	s.interrupt = cancel
 	s.mu.Unlock()
 	defer func() {
@@ -93,6 +98,8 @@ func (s *session) connect(ctx context.Context) (*net.TCPConn, error) {
 	switch {
 	case err != nil:
 		return nil, err
+	case !t.Router.IsValid():
+		return nil, context.Canceled // The router was lost just now.
 	case door != nil:
 		return s.wait(ctx, door, t.patience())
 	}

@@ -15,10 +15,10 @@ type speaking struct {
 func (s *session) speaking() speaking {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	sp := speaking{name: s.params.name, asn: s.params.asn, transport: s.params.router.Addr()}
+	sp := speaking{name: s.params.name, asn: s.params.asn, transport: s.found.Router}
 	if s.state == stateEstablished && s.link != nil {
 		peer := s.link.observer.peer
-		sp.established, sp.router, sp.ipv4, sp.ipv6 = true, peer.RouterID, peer.IPv4, peer.IPv6
+		sp.established, sp.asn, sp.router, sp.ipv4, sp.ipv6 = true, peer.ASN, peer.RouterID, peer.IPv4, peer.IPv6
 	}
 	return sp
 }

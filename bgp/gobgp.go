@@ -40,6 +40,7 @@ type engine struct {
 	log    *slog.Logger
 	server *server.BgpServer
 	hook   *hook
+	local  netip.Addr    // replaces an unspecified next hop; guarded by session.giving
 	port   int           // where GoBGP listens, on 127.0.0.1
 	served chan struct{} // closed when Serve has ended
 }
@@ -250,10 +251,15 @@ func (e *engine) path(r Route) (*api.Path, error) {
 			{Type: api.AsSegment_AS_SEQUENCE, Numbers: numbers},
 		}}))
 	}
-	if r.Prefix.Addr().Is4() {
+	if r.NextHop.IsUnspecified() {
+		r.NextHop = e.local
+	}
+	if r.Prefix.Addr().Is6() {
+		family.Afi = api.Family_AFI_IP6
+	}
+	if r.NextHop.Is4() {
 		attrs = append(attrs, pack(&api.NextHopAttribute{NextHop: r.NextHop.String()}))
 	} else {
-		family.Afi = api.Family_AFI_IP6
 		attrs = append(attrs, pack(&api.MpReachNLRIAttribute{
 			Family: family, NextHops: []string{r.NextHop.String()}, Nlris: []*anypb.Any{nlri},
 		}))

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/bgp/bfd"
+	"github.com/pharos-lb/pharos/bgp/discover"
 	"github.com/pharos-lb/pharos/bgp/relay"
 )
 
@@ -107,7 +108,7 @@ func (s *Speaker) Adopt(sessions []Established) error {
 	s.adopted = append(s.adopted, sessions...)
 	for _, e := range sessions {
 		if e.BFD != nil {
-			s.adoptWatch(*e.BFD)
+			s.adoptWatch(*e.BFD, e.ends(discover.Target{}).Router)
 		}
 	}
 	return nil
@@ -122,6 +123,7 @@ func (s *Speaker) takeAdopted(p params) (*inheritance, error) {
 	}
 	e := s.adopted[i]
 	s.adopted = slices.Delete(s.adopted, i, i+1)
+	found := e.ends(p.target)
 	file := os.NewFile(uintptr(e.FD), "BGP session with "+p.name)
 	conn, err := net.FileConn(file) // duplicates the descriptor
 	_ = file.Close()
@@ -137,7 +139,7 @@ func (s *Speaker) takeAdopted(p params) (*inheritance, error) {
 		_ = router.Close()
 		return nil, fmt.Errorf("adopt the session with neighbor %s: %w", p.name, err)
 	}
-	return &inheritance{Established: e, router: router}, nil
+	return &inheritance{Established: e, router: router, found: found}, nil
 }
 
 // fits returns an error if the addresses of a connection do not match the
@@ -145,7 +147,11 @@ func (s *Speaker) takeAdopted(p params) (*inheritance, error) {
 func (p params) fits(router *net.TCPConn) error {
 	remote, local := router.RemoteAddr().(*net.TCPAddr).AddrPort(), router.LocalAddr().(*net.TCPAddr).AddrPort()
 	switch {
-	case remote.Addr().Unmap() != p.router.Addr(), remote.Port() != p.router.Port() && local.Port() != p.router.Port():
+	case p.target.Unnumbered() && remote.Addr().Zone() != p.target.Interface:
+		return fmt.Errorf("the session is with %s, but the router is on %s now", remote, p.target.Interface)
+	case p.target.Gateway != 0 && remote.Addr().Unmap().Is4() != (p.target.Gateway == discover.IPv4):
+		return fmt.Errorf("the session is with %s, but the gateway is of the other address family now", remote)
+	case !p.discovers() && remote.Addr().Unmap() != p.router.Addr(), remote.Port() != p.router.Port() && local.Port() != p.router.Port():
 		return fmt.Errorf("the session is with %s, but the router's address is %s now", remote, p.router)
 	case p.source.IsValid() && local.Addr().Unmap() != p.source:
 		return fmt.Errorf("the session is from %s, but the source address is %s now", local.Addr(), p.source)
@@ -168,6 +174,7 @@ func (s *Speaker) dropAdopted() {
 type inheritance struct {
 	Established
 	router *net.TCPConn
+	found  discover.Result
 }
 
 // detach stops the session's goroutine and engine. It returns the router's

@@ -45,7 +45,7 @@ type link struct {
 }
 
 func newLink(ctx context.Context, s *session, router *net.TCPConn) (*link, error) {
-	if err := s.load(); err != nil {
+	if err := s.load(localOf(router)); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -55,9 +55,17 @@ func newLink(ctx context.Context, s *session, router *net.TCPConn) (*link, error
 		return nil, err
 	}
 	return &link{
-		session: s, router: router, engine: conn, peer: peer, observer: newObserver(s.params), filter: relay.Filter{Role: s.params.role},
+		session: s, router: router, engine: conn, peer: peer, observer: newObserver(s.params), filter: s.params.filter(),
 		detached: make(chan struct{}), stopped: make(chan struct{}), whole: true,
 	}, nil
+}
+
+func (p params) filter() relay.Filter {
+	f := relay.Filter{Role: p.role, Unnumbered: p.target.Unnumbered()}
+	if p.asn == 0 {
+		f.NotASN = p.localASN
+	}
+	return f
 }
 
 // run relays messages until one side closes or ctx ends.
@@ -266,6 +274,5 @@ func (l *link) closedWords(opened bool) string {
 	if opened {
 		return words
 	}
-	local := l.router.LocalAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
-	return fmt.Sprintf("%s: check whether it has %s as a neighbor, whether that neighbor is shut down there, and whether it waits for BFD", words, local)
+	return fmt.Sprintf("%s: check whether it has %s as a neighbor, whether that neighbor is shut down there, and whether it waits for BFD", words, localOf(l.router))
 }

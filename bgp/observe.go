@@ -90,7 +90,7 @@ func (o *observer) received(msg []byte) {
 	switch typeOf(msg) {
 	case typeOpen:
 		if peer, err := relay.ParseOpen(msg); err == nil {
-			o.peer, o.had = peer, true
+			o.peer, o.had = peer.Usable(o.params.target.Unnumbered()), true
 		}
 		o.theirs = slices.Clone(msg)
 		if o.state == stateOpenSent {

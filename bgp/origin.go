@@ -55,8 +55,11 @@ func (s *session) sourceOf(router netip.Addr) netip.Addr {
 		return s.params.source
 	}
 	s.mu.Lock()
-	own, proven := s.origin.own, s.origin.proven
+	own, proven, advertised := s.origin.own, s.origin.proven, s.found.Local
 	s.mu.Unlock()
+	if advertised.IsValid() {
+		return advertised
+	}
 	sources, err := relay.Sources(router, proven, own)
 	if err != nil {
 		s.log.Debug("could not choose a source address for the connection to the router", "error", err) // dialling reports the same problem
@@ -73,6 +76,8 @@ func (s *session) watchSource() netip.Addr {
 	switch {
 	case s.params.source.IsValid():
 		return s.params.source
+	case s.found.Local.IsValid():
+		return s.found.Local.WithZone("")
 	case s.origin.proven.IsValid():
 		return s.origin.proven
 	}

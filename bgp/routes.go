@@ -84,17 +84,18 @@ func (s *session) follow(desired []Route, sets routeSets) (receipts []receipt, e
 
 // load gives the engine the routes, before its first connection. It needs none until then, and each
 // costs it 600 bytes and some 20 µs, which a node with many neighbors would spend before it starts
-// the first session.
-func (s *session) load() error {
+// the first session. local is the connection's address. If it changes, so do the routes that have it as next hop.
+func (s *session) load(local netip.Addr) error {
 	s.giving.Lock()
 	defer s.giving.Unlock()
-	if s.loaded {
+	if s.loaded && (s.engine.local == local || !s.params.discovers()) {
 		return nil
 	}
+	s.loaded, s.engine.local = false, local
 	prefixes := slices.SortedFunc(maps.Keys(s.routes), comparePrefix)
-	for i, p := range prefixes {
+	for _, p := range prefixes {
 		if err := s.engine.announce(s.routes[p]); err != nil {
-			for _, given := range prefixes[:i] { // they may not be wanted any more at the next attempt
+			for _, given := range prefixes { // they may not be wanted any more at the next attempt
 				_ = s.engine.withdraw(s.routes[given])
 			}
 			return err

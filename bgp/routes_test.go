@@ -53,7 +53,7 @@ func TestASessionThatChangesItsRoutesLeavesThoseOfOthersAlone(t *testing.T) {
 	routes := manyRoutes(3)
 	all := idleSessions(t, 2, routes)
 	defer stopAll(all)
-	if err := all[0].load(); err != nil {
+	if err := all[0].load(netip.Addr{}); err != nil {
 		t.Fatal(err)
 	}
 	// The withdrawal of the third route comes first, and stays in effect when the announcement fails.

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pharos-lb/pharos/bgp/discover"
 	"github.com/pharos-lb/pharos/bgp/relay"
 )
 
@@ -19,7 +20,8 @@ import (
 // must not interrupt the session.
 type params struct {
 	name     string
-	router   netip.AddrPort
+	router   netip.AddrPort // only the port, if there is a target
+	target   discover.Target
 	source   netip.Addr
 	signed   bool // by TCP-MD5; this cannot be turned on or off on an existing connection
 	asn      uint32
@@ -31,7 +33,7 @@ type params struct {
 
 func paramsOf(s State, n Neighbor) params {
 	return params{
-		name: n.Name, router: n.endpoint(), source: n.Source, signed: n.Password != "",
+		name: n.Name, router: n.endpoint(), target: n.Discover, source: n.Source, signed: n.Password != "",
 		asn: n.ASN, localASN: n.LocalASN, routerID: s.RouterID, holdTime: n.HoldTime, role: n.LocalRole,
 	}
 }
@@ -80,6 +82,7 @@ type session struct {
 
 	mu        sync.Mutex
 	transport transport
+	found     discover.Result    // the router's address, whether configured or discovered
 	interrupt context.CancelFunc // ends an attempt to connect; nil if there is none
 	origin    origin             // chooses the local address for dialling
 	routes    routeSet           // announced routes; replaced only while giving is held, too
@@ -100,7 +103,7 @@ type session struct {
 func newSession(p params, t transport, e *engine, ports *relay.Ports, log *slog.Logger, changed func(news bool)) *session {
 	return &session{
 		params: p, transport: t, engine: e, ports: ports, log: log, changed: changed, done: make(chan struct{}),
-		state: stateIdle, news: make(chan struct{}), hurry: make(chan struct{}, 1),
+		found: discover.Result{Router: p.router.Addr()}, state: stateIdle, news: make(chan struct{}), hurry: make(chan struct{}, 1),
 	}
 }
 
@@ -110,6 +113,12 @@ func (s *session) start() {
 	s.cancel = cancel
 	go func() {
 		defer close(s.done)
+		var finder sync.WaitGroup
+		defer finder.Wait()
+		defer cancel()
+		if s.params.discovers() {
+			finder.Go(func() { s.find(ctx) })
+		}
 		s.run(ctx)
 	}()
 }
@@ -182,6 +191,12 @@ func (s *session) connectOnce(ctx context.Context) time.Duration {
 	}
 	var router *net.TCPConn
 	var err error
+	at := s.whereabouts()
+	if inherited != nil && s.params.discovers() {
+		at = inherited.found
+	} else if !at.Router.IsValid() {
+		return 0 // status has the reason
+	}
 	if inherited != nil {
 		router = inherited.router
 		// The previous process closed its listening socket before it handed the session over.
@@ -215,6 +230,9 @@ func (s *session) connectOnce(ctx context.Context) time.Duration {
 	if err := s.options().Change(router); err != nil {
 		l.end(fmt.Sprintf("cannot set the password or TTL security of the connection: %v", err))
 		l.close()
+	}
+	if now := s.whereabouts(); now.Router != at.Router || now.Local != at.Local {
+		s.cut(movedWords(now))
 	}
 	if inherited != nil {
 		l.runInherited(ctx, inherited)
@@ -270,7 +288,7 @@ func (s *session) observe(l *link, f func(*observer)) {
 		if up = s.state == stateEstablished; up {
 			s.since = time.Now()
 			s.lastError = s.missingFamilies(l.observer)
-			s.origin.established(l.router.LocalAddr().(*net.TCPAddr).AddrPort().Addr().Unmap())
+			s.origin.established(localOf(l.router))
 			s.watch.established(s.since)
 		}
 	}
@@ -295,6 +313,9 @@ func (s *session) observe(l *link, f func(*observer)) {
 func (s *session) missingFamilies(o *observer) string {
 	for p := range s.routes {
 		if !o.negotiated(p) {
+			if p.Addr().Is4() && o.peer.NoExtendedNextHop {
+				return fmt.Sprintf("the router does not accept IPv6 next hops for IPv4 routes (RFC 8950), so %s is not announced: enable the extended next hop capability on the router", p)
+			}
 			family := "IPv6"
 			if p.Addr().Is4() {
 				family = "IPv4"
@@ -392,9 +413,15 @@ func (s *session) status() SessionStatus {
 	defer s.mu.Unlock()
 	st := SessionStatus{
 		Neighbor: s.params.name, Established: s.state == stateEstablished, State: s.state,
-		Since: s.since, LastError: s.lastError, Flaps: s.flaps,
+		Since: s.since, LastError: s.lastError, Flaps: s.flaps, Address: s.params.shown(s.found.Router), ASN: s.params.asn,
+	}
+	if problem := s.found.Problem; problem != "" && !st.Established {
+		if st.LastError = problem; s.found.Router.IsValid() && s.lastError != "" {
+			st.LastError += "; " + s.lastError
+		}
 	}
 	if st.Established && s.link != nil {
+		st.ASN = s.link.observer.peer.ASN
 		st.Announced = slices.SortedFunc(maps.Keys(s.link.observer.told), comparePrefix)
 		for p := range s.routes {
 			if !s.link.observer.negotiated(p) {

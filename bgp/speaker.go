@@ -62,9 +62,10 @@ type Speaker struct {
 	sessions []*session // in the order of State.Neighbors
 
 	watchMu sync.Mutex
-	wanted  []bfd.Peer // neighbors with BFD in the State
-	parting []bfd.Peer // neighbors without BFD in the State, but with a BFD session that the router still uses
-	watched []bfd.Peer // peers that were last passed to BFD
+	wanted  []bfd.Peer            // neighbors with BFD in the State
+	parting []bfd.Peer            // neighbors without BFD in the State, but with a BFD session that the router still uses
+	handed  map[string]netip.Addr // routers of the adopted sessions, by neighbor, which BFD needs before the sessions exist
+	watched []bfd.Peer            // peers that were last passed to BFD
 }
 
 type phase int
@@ -77,7 +78,7 @@ const (
 
 // New returns a Speaker, which does nothing until Run is called.
 func New(c Config) *Speaker {
-	s := &Speaker{log: c.Logger, confirmTimeout: c.ConfirmTimeout, events: make(chan struct{}, 1)}
+	s := &Speaker{log: c.Logger, confirmTimeout: c.ConfirmTimeout, events: make(chan struct{}, 1), handed: map[string]netip.Addr{}}
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}
@@ -223,6 +224,9 @@ func (s *Speaker) reconcile(ctx context.Context, state State) error {
 			stopAll(created)
 			return err
 		}
+		if old := current[n.Name]; old != nil && p.discovers() && old.params.target == p.target {
+			session.found = old.whereabouts() // Some routers take seconds to answer a solicitation.
+		}
 		created = append(created, session)
 		next = append(next, session)
 	}
@@ -270,7 +274,10 @@ func (s *Speaker) reconcile(ctx context.Context, state State) error {
 
 // create makes a session that announces routes once it is started.
 func (s *Speaker) create(p params, n Neighbor, own []netip.Addr, engines []*engine, sets routeSets) (*session, error) {
-	log := s.log.With("neighbor", p.name, "router", p.router.String())
+	log := s.log.With("neighbor", p.name)
+	if !p.discovers() {
+		log = log.With("router", p.router.String())
+	}
 	e, err := newEngine(p, engines, log)
 	if err != nil {
 		return nil, err
@@ -283,6 +290,8 @@ func (s *Speaker) create(p params, n Neighbor, own []netip.Addr, engines []*engi
 	}
 	if session.inherited, err = s.takeAdopted(p); err != nil {
 		log.Warn("upgrade: could not take over a BGP session from the old process", "error", err)
+	} else if session.inherited != nil && p.discovers() {
+		session.found = session.inherited.found
 	}
 	return session, nil
 }

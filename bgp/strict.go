@@ -95,6 +95,9 @@ func (s *session) watchPlan(p bfd.Peer) bfd.Peer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.Source = s.watchSource()
+	if !p.Address.IsValid() {
+		p.Address = s.found.Router
+	}
 	if up := s.state == stateEstablished; up {
 		p.Settle = settle
 	} else {

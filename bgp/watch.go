@@ -1,7 +1,9 @@
 package bgp
 
 import (
+	"cmp"
 	"context"
+	"net/netip"
 	"slices"
 
 	"github.com/pharos-lb/pharos/bgp/bfd"
@@ -47,7 +49,7 @@ func (s *Speaker) want(state State) error {
 		i := slices.IndexFunc(before, func(p bfd.Peer) bool {
 			return p.Name == n.Name && (p.Address == n.Address || !p.Address.IsValid())
 		})
-		elsewhere := slices.ContainsFunc(s.wanted, func(p bfd.Peer) bool { return p.Address == n.Address })
+		elsewhere := n.Address.IsValid() && slices.ContainsFunc(s.wanted, func(p bfd.Peer) bool { return p.Address == n.Address })
 		if n.BFD == nil && i >= 0 && !elsewhere {
 			before[i].Address = n.Address
 			s.parting = append(s.parting, before[i])
@@ -70,10 +72,11 @@ func (s *Speaker) isLeaving(neighbor string) bool {
 
 // adoptWatch records a BFD session of the previous process. BFD may have been turned
 // off for its neighbor since then.
-func (s *Speaker) adoptWatch(h bfd.Handover) {
+func (s *Speaker) adoptWatch(h bfd.Handover, router netip.Addr) {
 	s.bfd.Adopt([]bfd.Handover{h})
 	s.watchMu.Lock()
 	defer s.watchMu.Unlock()
+	s.handed[h.Peer] = router
 	s.wanted = append(s.wanted, bfd.Peer{Name: h.Peer, Config: h.Session.Config})
 }
 
@@ -115,9 +118,15 @@ func (s *Speaker) rewatch() error {
 		if session := sessions[p.Name]; session != nil {
 			peers[i] = session.watchPlan(p)
 		} else {
-			peers[i].Hold = true
+			peers[i].Hold, peers[i].Address = true, cmp.Or(p.Address, s.handed[p.Name])
 		}
 	}
+	// A router may not be found yet, or be that of another neighbor.
+	taken := map[netip.Addr]bool{{}: true}
+	peers = slices.DeleteFunc(peers, func(p bfd.Peer) bool {
+		defer func() { taken[p.Address] = true }()
+		return taken[p.Address]
+	})
 	if slices.Equal(peers, s.watched) {
 		return nil
 	}
@@ -133,7 +142,7 @@ func (s State) peers() []bfd.Peer {
 			out = append(out, bfd.Peer{
 				Name: n.Name, Address: n.Address, Config: *n.BFD,
 				// Routers within the same AS are often more than one hop away.
-				Multihop: n.TTLSecurity > 0 || n.Multihop > 0 || n.ASN == n.LocalASN, Hops: n.TTLSecurity,
+				Multihop: n.TTLSecurity > 0 || n.Multihop > 0 || n.ASN == n.LocalASN && n.Address.IsValid(), Hops: n.TTLSecurity,
 			})
 		}
 	}

@@ -104,9 +104,9 @@ func (l *loop) prepare(s *session) {
 		for _, w := range paths {
 			s.to[w] = s.source.sockaddr(l.port(w))
 		}
-		from := s.peer.Source
-		if !from.IsValid() {
-			from = unspecified(s.source.addr.Is4())
+		from := source{addr: s.peer.Source, scope: s.source.scope}
+		if !from.addr.IsValid() {
+			from.addr = unspecified(s.source.addr.Is4())
 		}
 		port := s.port
 		s.fd, s.port, err = openSender(from, port, l.random)

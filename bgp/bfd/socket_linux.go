@@ -79,8 +79,8 @@ func unspecified(ipv4 bool) netip.Addr {
 // openSender opens the socket on which one session sends. It binds the socket to the given source
 // address and port, or to a random port if port is 0. While one process takes over from another,
 // both can use the same port, since nothing is received on it.
-func openSender(from netip.Addr, port uint16, random *rand.Rand) (fd int, bound uint16, err error) {
-	ipv4 := from.Is4()
+func openSender(from source, port uint16, random *rand.Rand) (fd int, bound uint16, err error) {
+	ipv4 := from.addr.Is4()
 	family := unix.AF_INET6
 	if ipv4 {
 		family = unix.AF_INET
@@ -109,7 +109,7 @@ func openSender(from netip.Addr, port uint16, random *rand.Rand) (fd int, bound 
 		if bound = port; port == 0 {
 			bound = uint16(firstSourcePort + random.IntN(lastSourcePort-firstSourcePort+1))
 		}
-		bindErr := unix.Bind(fd, source{addr: from}.sockaddr(bound))
+		bindErr := unix.Bind(fd, from.sockaddr(bound))
 		if bindErr == nil {
 			// Allow the next process to use the same port. Setting this only after bind ensures
 			// that the random port was not in use.
@@ -122,7 +122,7 @@ func openSender(from netip.Addr, port uint16, random *rand.Rand) (fd int, bound 
 	}
 	if err != nil {
 		_ = unix.Close(fd)
-		return -1, 0, fmt.Errorf("set up a socket to send from %s: %w", from, err)
+		return -1, 0, fmt.Errorf("set up a socket to send from %s: %w", from.addr, err)
 	}
 	return fd, bound, nil
 }

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"fmt"
 	"slices"
 	"time"
 )
@@ -14,9 +15,11 @@ import (
 // 8.2.2, events 26 and 27). OPEN and NOTIFICATION are replaced by new messages with
 // only the parts that the engine needs.
 type Filter struct {
-	Role  Role // this node's role towards the router
-	phase phase
-	heard time.Time // when the engine last got a KEEPALIVE
+	Role       Role   // this node's role towards the router
+	NotASN     uint32 // the local ASN, if the router may have any other; 0: the engine checks the router's ASN
+	Unnumbered bool   // see Open.Usable
+	phase      phase
+	heard      time.Time // when the engine last got a KEEPALIVE
 	// For each address family, asks says that the router has requested all routes
 	// again, and asked says when such a request was last passed to the engine.
 	asks  [len(refreshes)]bool
@@ -99,8 +102,12 @@ func (f *Filter) Judge(msg []byte, now time.Time) (pass []byte, refusal *Refusal
 			f.phase = closed
 			return nil, r
 		}
+		if f.NotASN != 0 && (o.ASN == f.NotASN || o.ASN == 0) { // RFC 7607 2
+			f.phase = closed
+			return nil, &Refusal{2, 2, fmt.Sprintf("the router reports AS %d, but asn is external for this neighbor, and the local ASN is %d: correct one of them", o.ASN, f.NotASN)}
+		}
 		f.phase = waitsForKeepalive
-		return o.message(), nil
+		return o.Usable(f.Unnumbered).message(), nil
 	case t == TypeKeepalive && f.phase == waitsForKeepalive:
 		f.phase, f.heard = open, now
 		return keepalive, nil

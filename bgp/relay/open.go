@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 	"net/netip"
+	"slices"
 )
 
 // Open has the parsed contents of an OPEN message (RFC 4271 4.2).
@@ -17,13 +18,16 @@ type Open struct {
 	// 4760 8). Without any such capability, IPv4 is.
 	IPv4, IPv6 bool
 	Role       Role // RFC 9234; 0: none
+	// NoExtendedNextHop says that Usable has turned IPv4 off.
+	NoExtendedNextHop bool
 
-	secondRole Role    // a second, different role, which is an error (RFC 9234 4.2)
-	shortASN   uint16  // value of the two-octet field
-	fourByte   bool    // there is a four-octet ASN capability
-	refresh    bool    // RFC 2918
-	families   bool    // there is at least one address family capability
-	other      [4]byte // the first address family other than IPv4 and IPv6 unicast
+	extendedNextHop bool    // IPv4 unicast routes may have IPv6 next hops (RFC 8950 4)
+	secondRole      Role    // a second, different role, which is an error (RFC 9234 4.2)
+	shortASN        uint16  // value of the two-octet field
+	fourByte        bool    // there is a four-octet ASN capability
+	refresh         bool    // RFC 2918
+	families        bool    // there is at least one address family capability
+	other           [4]byte // the first address family other than IPv4 and IPv6 unicast
 }
 
 // Types of optional parameters and codes of capabilities in an OPEN.
@@ -31,9 +35,10 @@ const (
 	capabilities = 2 // optional parameter: RFC 5492
 	extended     = 255
 
-	multiprotocol = 1 // capability codes
-	routeRefresh  = 2
-	fourOctetASN  = 65
+	multiprotocol   = 1 // capability codes
+	routeRefresh    = 2
+	extendedNextHop = 5
+	fourOctetASN    = 65
 )
 
 var ipv4Unicast, ipv6Unicast = [4]byte{0, 1, 0, 1}, [4]byte{0, 2, 0, 1}
@@ -105,6 +110,10 @@ func (o *Open) note(code byte, capability []byte) {
 		o.ASN, o.fourByte = binary.BigEndian.Uint32(capability), true
 	case code == routeRefresh && len(capability) == 0:
 		o.refresh = true
+	case code == extendedNextHop && len(capability)%6 == 0:
+		for triple := range slices.Chunk(capability, 6) {
+			o.extendedNextHop = o.extendedNextHop || [6]byte(triple) == [6]byte{0, 1, 0, 1, 0, 2}
+		}
 	case code == roleCapability && len(capability) == 1:
 		if r := Role(min(capability[0], 254) + 1); o.Role == 0 {
 			o.Role = r
@@ -124,6 +133,16 @@ func (o *Open) note(code byte, capability []byte) {
 			}
 		}
 	}
+}
+
+// Usable returns the OPEN without IPv4 if the session has only IPv6 next hops, and the router does not accept those for
+// IPv4 routes (RFC 8950 4). GoBGP always offers that capability, but would send such routes without the router's.
+func (o Open) Usable(unnumbered bool) Open {
+	if unnumbered && o.IPv4 && !o.extendedNextHop {
+		o.IPv4, o.NoExtendedNextHop = false, true
+		o.families, o.other = true, [4]byte{0, 1, 0, 2} // multicast, since no family at all would mean IPv4 unicast
+	}
+	return o
 }
 
 // message returns an OPEN with the contents of o. The engine gets it in place of

@@ -15,7 +15,7 @@ import (
 // Neighbor is a BGP peer: a router that the nodes announce VIPs to.
 type Neighbor struct {
 	Name    string     `json:"name" required:"true" format:"name"` // the name by which VIPs and commands refer to the neighbor
-	Address netip.Addr `json:"address" required:"true"`            // the router's IP address
+	Address netip.Addr `json:"address"`                            // the router's IP address; a neighbor without one needs `interface` or `gateway`
 	// Interface is the nodes' network interface to the router. Alone, it means BGP unnumbered: each node finds the router's
 	// link-local address, and announces IPv4 and IPv6 VIPs over that session (RFC 8950). With `gateway`, it selects one
 	// of several default gateways.
@@ -23,8 +23,8 @@ type Neighbor struct {
 	// Gateway makes each node peer with its own default gateway of this address family, instead of `address`.
 	Gateway  Family        `json:"gateway" words:"ipv4 ipv6"`
 	Port     uint16        `json:"port" default:"179" filled:"true" range:"1..65535"`                    // the router's BGP port; with `passive`, the port on which the nodes listen
-	ASN      uint32        `json:"asn" required:"true" range:"1..4294967294"`                            // the router's AS number (remote AS)
-	LocalASN uint32        `json:"local_asn" required:"true" range:"1..4294967294"`                      // the nodes' AS number in sessions with this router
+	ASN      uint32        `json:"asn" required:"true" range:"1..4294967294" named:"external"`           // the router's AS number (remote AS), or external for any other than the local one
+	LocalASN uint32        `json:"local_asn" range:"1..4294967294"`                                      // the nodes' AS number in sessions with this router; default: each node's `asn` in the top-level `nodes`
 	Nodes    []string      `json:"nodes" format:"name" least:"name at least one node"`                   // the nodes that peer with this router; default: all
 	HoldTime time.Duration `json:"hold_time" default:"3s" filled:"true" range:"3s..65535s" whole:"true"` // the BGP hold time (RFC 4271 4.2), in whole seconds: the session fails if no message arrives for this long
 	// ConnectRetry is the longest wait before a lost session is retried, in whole seconds.
@@ -40,7 +40,8 @@ type Neighbor struct {
 	// where `asn` equals local_asn. Default: 100.
 	LocalPreference *uint32 `json:"local_preference" range:"0..4294967295"`
 	// NextHops maps node names to the addresses that these nodes announce as next hops: at most one of each family. Default:
-	// the addresses in each node's node file.
+	// the addresses in each node's node file; with `gateway`, the session's address for its own family. BGP unnumbered always
+	// uses the link-local address.
 	NextHops map[string][]netip.Addr `json:"next_hops" empty:"ok"`
 	// Password is the TCP MD5 password of the session (RFC 2385), with 1 to 80 bytes. The router must have the same one.
 	Password Secret `json:"password" max:"256"`
@@ -50,7 +51,7 @@ type Neighbor struct {
 	// Multihop is the TTL of outgoing packets, for eBGP multihop. A router with TTL security requires 255, and any other
 	// router accepts that. Default: 255.
 	Multihop int `json:"multihop" range:"1..255"`
-	// Passive makes the nodes listen on `port` and wait for the router to connect, instead of connecting to it.
+	// Passive makes the nodes listen on `port` and wait for the router to connect, instead of connecting to it. It needs `address`.
 	Passive bool `json:"passive"`
 	// Source is the source address of the session (update-source): one address if one node peers with the neighbor, or a
 	// mapping by node name, such as {n1: 10.0.1.2, n2: 10.0.2.2}. A node without one uses one of its addresses in the
@@ -70,6 +71,12 @@ type Neighbor struct {
 	BFD *BFD `json:"bfd" null:"write {} for the defaults, or remove it for no BFD"`
 }
 
+// ExternalASN is the ASN of a neighbor with `asn: external`.
+const ExternalASN = schema.Named
+
+// NoLocalASN says why a node has no session with a neighbor that selects it.
+const NoLocalASN = "the node has no ASN: give it an asn in the top-level nodes, or set the neighbor's local_asn"
+
 // Role is the role of an AS towards another one (RFC 9234).
 type Role string
 
@@ -88,6 +95,22 @@ func (n Neighbor) SelectsNode(node string) bool {
 // Unnumbered reports whether the session runs between link-local addresses.
 func (n Neighbor) Unnumbered() bool { return n.Interface != "" && n.Gateway == "" }
 
+// Where says how the nodes find the router, such as "10.0.0.1", "on eth1" or "ipv4 gateway".
+func (n Neighbor) Where() string {
+	switch {
+	case n.Address.IsValid():
+		return n.Address.String()
+	case n.Unnumbered():
+		return "on " + n.Interface
+	case n.Interface != "":
+		return string(n.Gateway) + " gateway on " + n.Interface
+	}
+	return string(n.Gateway) + " gateway"
+}
+
+// OverIPv4 reports whether the session runs over IPv4.
+func (n Neighbor) OverIPv4() bool { return n.Address.Is4() || n.Gateway == "ipv4" }
+
 // AnnouncesNode reports whether the nodes announce their own addresses to the neighbor.
 func (n Neighbor) AnnouncesNode() bool {
 	if n.AnnounceNode == nil {
@@ -105,51 +128,127 @@ func (n Neighbor) SourceOf(node string) netip.Addr {
 	return n.Source[schema.SingleKey]
 }
 
-func checkNeighbors(c *Checker, neighbors []Neighbor) {
-	type session struct {
-		node   string
-		router netip.Addr
-	}
-	sessions := map[session]string{}
-	for i, b := range neighbors {
+func checkNeighbors(c *Checker, cfg Config) {
+	byRouter := map[string][]Neighbor{}
+	for i, b := range cfg.Neighbors {
 		p := diag.Element("neighbors", i)
-		if c.Source == nil || c.Has(p, "address", b) {
-			if reason := formats.NotUnicast(b.Address); reason != "" {
-				c.Add(p+".address", "is %s, %s", b.Address, reason)
-			}
+		if b.checkRouter(c, p) {
+			b.checkOverlap(c, p, byRouter[b.Where()])
+			byRouter[b.Where()] = append(byRouter[b.Where()], b)
 		}
 		checkASN(c, p+".asn", b.ASN)
 		checkASN(c, p+".local_asn", b.LocalASN)
-		nodes := map[string]bool{}
-		for j, node := range b.Nodes {
-			if nodes[node] || node == "" {
-				continue
-			}
-			nodes[node] = true
-			if !b.Address.IsValid() {
-				continue
-			}
-			// GoBGP, like most BGP speakers, identifies a neighbor by its address.
-			if other, ok := sessions[session{node, b.Address}]; ok {
-				c.Add(diag.Element(p+".nodes", j), "node %s already peers with %s as neighbor %s", diag.Quote(node), b.Address, diag.Quote(other))
-				continue
-			}
-			sessions[session{node, b.Address}] = b.Name
-		}
-		checkNextHops(c, p+".next_hops", b.NextHops, nodes)
+		b.checkNextHops(c, p+".next_hops")
 		b.checkTransport(c, p)
-		b.checkSources(c, p+".source", nodes)
-		if !c.Sure(p+".asn") || !c.Sure(p+".local_asn") || b.ASN == 0 || b.LocalASN == 0 {
+		b.checkSources(c, p+".source")
+		if !c.Sure(p+".asn") || !c.Sure(p+".local_asn") || b.ASN == 0 {
 			continue
 		}
-		if b.ASN == b.LocalASN && b.LocalRole != "" {
-			c.Add(p+".local_role", "works towards another AS only (RFC 9234)")
+		if !c.Has(p, "local_asn", b) && !c.Incomplete["nodes"] {
+			b.checkNodeASNs(c, p, cfg)
 		}
-		switch within := b.ASN == b.LocalASN; {
-		case within && b.ASPathPrepend > 0:
-			c.Add(p+".as_path_prepend", "works towards another AS only: a router of AS %d would treat the path as a loop (RFC 4271 9.1.2)", b.ASN)
-		case !within && c.Has(p, "local_preference", b):
-			c.Add(p+".local_preference", "works within one AS only: it may not be sent from AS %d to AS %d (RFC 4271 5.1.5)", b.LocalASN, b.ASN)
+		for _, local := range cfg.localASNs(b) {
+			if b.checkAttributes(c, p, local) {
+				break
+			}
+		}
+	}
+	for i, n := range cfg.Nodes {
+		uses := func(b Neighbor) bool { return b.LocalASN == 0 && b.SelectsNode(n.Name) }
+		if n.ASN != 0 && !c.Incomplete["neighbors"] && !slices.ContainsFunc(cfg.Neighbors, uses) {
+			c.Add(diag.Element("nodes", i)+".asn", "has no effect: only a neighbor without local_asn uses it, and this node has none")
+		}
+	}
+}
+
+// localASNs returns the ASNs that nodes have in their sessions with a neighbor.
+func (c Config) localASNs(b Neighbor) (all []uint32) {
+	if b.LocalASN != 0 {
+		return []uint32{b.LocalASN}
+	}
+	for _, n := range c.Nodes {
+		if n.ASN != 0 && b.SelectsNode(n.Name) {
+			all = append(all, n.ASN)
+		}
+	}
+	return all
+}
+
+// checkNodeASNs checks that the nodes of a neighbor without local_asn have their own.
+func (n Neighbor) checkNodeASNs(c *Checker, path string, cfg Config) {
+	if len(cfg.localASNs(n)) == 0 {
+		c.Add(path+".local_asn", "is required, unless each node has an asn in the top-level nodes")
+		return
+	}
+	for j, node := range n.Nodes {
+		if cfg.Node(node).ASN == 0 {
+			c.Add(diag.Element(path+".nodes", j), "node %s has no ASN: give it an asn in the top-level nodes, or set local_asn", diag.Quote(node))
+		}
+	}
+}
+
+// checkAttributes refuses the settings that do not work with a local ASN, and reports whether there are any.
+func (n Neighbor) checkAttributes(c *Checker, path string, local uint32) (refused bool) {
+	refuse := func(key, format string, args ...any) {
+		c.Add(path+"."+key, format, args...)
+		refused = true
+	}
+	within := n.ASN == local
+	if within && n.LocalRole != "" {
+		refuse("local_role", "works towards another AS only (RFC 9234)")
+	}
+	switch {
+	case within && n.ASPathPrepend > 0:
+		refuse("as_path_prepend", "works towards another AS only: a router of AS %d would treat the path as a loop (RFC 4271 9.1.2)", n.ASN)
+	case within || !c.Has(path, "local_preference", n):
+	case n.ASN == ExternalASN:
+		refuse("local_preference", "works within one AS only, and asn is external (RFC 4271 5.1.5)")
+	default:
+		refuse("local_preference", "works within one AS only: it may not be sent from AS %d to AS %d (RFC 4271 5.1.5)", local, n.ASN)
+	}
+	return refused
+}
+
+// checkRouter checks the keys that identify the router, and reports whether they do.
+func (n Neighbor) checkRouter(c *Checker, path string) bool {
+	switch addressed, found := c.Has(path, "address", n), c.Has(path, "interface", n) || c.Has(path, "gateway", n); {
+	case addressed:
+		if reason := formats.NotUnicast(n.Address); reason != "" {
+			c.Add(path+".address", "is %s, %s", n.Address, reason)
+		}
+		c.Useless(path, n, "a neighbor without an address only: remove one of them", "interface", "gateway")
+	case !found && c.Sure(path+".address") && c.Sure(path+".interface") && c.Sure(path+".gateway"):
+		c.Add(path+".address", "is required, unless interface (BGP unnumbered) or gateway is set")
+	case found:
+		c.Useless(path, n, "an address only, since a discovered router is one hop away", "multihop")
+		if n.Passive {
+			c.Add(path+".passive", "works with an address only: the nodes connect to a router that they discover")
+		}
+		if n.Unnumbered() {
+			c.Useless(path, n, "address or gateway only, since BGP unnumbered uses the link-local address", "source", "next_hops")
+		}
+		if n.Interface == "lo" {
+			c.Add(path+".interface", "is lo, must be the interface that leads to the router")
+		}
+	}
+	return n.Address.IsValid() || n.Interface != "" || n.Gateway != ""
+}
+
+// checkOverlap refuses a second session of a node with a router, which identifies its neighbors by their addresses.
+// earlier are the neighbors for the same router.
+func (n Neighbor) checkOverlap(c *Checker, path string, earlier []Neighbor) {
+	router := n.Where()
+	if n.Unnumbered() {
+		router = "the router " + router
+	} else if n.Gateway != "" {
+		router = "the " + router
+	}
+	if len(n.Nodes) == 0 && len(earlier) > 0 && c.Sure(path+".nodes") {
+		c.Add(path+".nodes", "defaults to all nodes, but neighbor %s already peers with %s: list the nodes of each", diag.Quote(earlier[0].Name), router)
+	}
+	for j, node := range n.Nodes {
+		if i := slices.IndexFunc(earlier, func(b Neighbor) bool { return b.SelectsNode(node) }); i >= 0 && node != "" && slices.Index(n.Nodes, node) == j {
+			c.Add(diag.Element(path+".nodes", j), "node %s already peers with %s as neighbor %s", diag.Quote(node), router, diag.Quote(earlier[i].Name))
 		}
 	}
 }
@@ -163,7 +262,7 @@ func (n Neighbor) checkTransport(c *Checker, path string) {
 }
 
 // checkSources checks the addresses that the nodes use for their sessions with a neighbor.
-func (n Neighbor) checkSources(c *Checker, path string, nodes map[string]bool) {
+func (n Neighbor) checkSources(c *Checker, path string) {
 	owners := map[netip.Addr]string{}
 	for _, node := range slices.Sorted(maps.Keys(n.Source)) {
 		a, at := n.Source[node], path
@@ -174,16 +273,18 @@ func (n Neighbor) checkSources(c *Checker, path string, nodes map[string]bool) {
 		owners[a] = node
 		reason := formats.NotUnicast(a)
 		switch {
-		case node != schema.SingleKey && !nodes[node]:
+		case node != schema.SingleKey && !n.SelectsNode(node):
 			c.Add(at, "%s is not in this neighbor's nodes", diag.Quote(node))
 		case node == schema.SingleKey && len(n.Source) > 1:
 			c.Add(at, "is both one address and one for each node")
 		case reason != "":
 			c.Add(at, "is %s, %s", a, reason)
-		case n.Address.IsValid() && a.Is4() != n.Address.Is4():
+		case (n.Address.IsValid() || n.Gateway != "") && a.Is4() != n.OverIPv4():
 			c.Add(at, "is %s, must be of the family of the neighbor's address", a)
-		case node == schema.SingleKey && len(nodes) > 1:
-			c.Add(at, "is an address of one node, and this neighbor has %d: write one for each, such as {%s: %s}", len(nodes), slices.Min(slices.Collect(maps.Keys(nodes))), a)
+		case node == schema.SingleKey && len(n.Nodes) == 0 && !n.Unnumbered():
+			c.Add(at, "is an address of one node, and this neighbor is for all nodes: write one for each, such as {n1: %s}", a)
+		case node == schema.SingleKey && len(n.Nodes) > 1:
+			c.Add(at, "is an address of one node, and this neighbor has %d: write one for each, such as {%s: %s}", len(n.Nodes), slices.Min(n.Nodes), a)
 		case taken:
 			c.Add(at, "%s is the source of node %s already", a, diag.Quote(owner))
 		}
@@ -206,10 +307,11 @@ func (n Neighbor) checkPassword(c *Checker, path string) {
 	}
 }
 
-func checkNextHops(c *Checker, path string, hops map[string][]netip.Addr, nodes map[string]bool) {
+func (n Neighbor) checkNextHops(c *Checker, path string) {
+	hops := n.NextHops
 	for _, node := range slices.Sorted(maps.Keys(hops)) {
 		p := diag.Join(path, node)
-		if !nodes[node] {
+		if !n.SelectsNode(node) {
 			c.Add(p, "%s is not in this neighbor's nodes", diag.Quote(node))
 		}
 		if len(hops[node]) == 0 {

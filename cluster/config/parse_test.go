@@ -120,7 +120,7 @@ func TestValidateGivesPathsWithoutPositions(t *testing.T) {
 	c.Pools[0].Servers[1].Weight = new(300)
 	c.Neighbors[0].Address = netip.Addr{}
 	c.Listeners[0].Port = 0
-	const want = `neighbors[0].address: is invalid IP, must be an IPv4 or IPv6 address
+	const want = `neighbors[0].address: is required, unless interface (BGP unnumbered) or gateway is set
 pools[0].servers[0].weight: is required
 pools[0].servers[1].weight: is 300, must be 0 to 256
 listeners[0].port: is 0, must be 1 to 65535`

@@ -15,7 +15,7 @@ import (
 )
 
 func TestEveryTagMeansSomething(t *testing.T) {
-	known := strings.Fields("json alias required default filled for range off truth whole words format keys max ref least empty null always statuses single lists described role unit")
+	known := strings.Fields("json alias required default filled for range off named truth whole words format keys max ref least empty null always statuses single lists described role unit")
 	protocols := schema.Of(reflect.TypeFor[config.Listener]()).ByKey["protocol"].Words
 	count := 0
 	configtest.EveryRecord(func(typ reflect.Type) {

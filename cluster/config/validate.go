@@ -70,7 +70,7 @@ func (c *Checker) Network(cfg Config) {
 		checkVIPs(c, cfg.VIPs)
 	})
 	c.section("neighbors", cfg)
-	checkNeighbors(c, cfg.Neighbors)
+	checkNeighbors(c, cfg)
 	c.section("nodes", cfg)
 	checkNodes(c, cfg.Nodes)
 	c.section("owners", cfg)

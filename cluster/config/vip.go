@@ -183,12 +183,14 @@ func (c relations) announcers() {
 				continue
 			}
 			sessions++
-			within, between = within || b.ASN == b.LocalASN, between || b.ASN != b.LocalASN
+			for _, local := range c.cfg.localASNs(b) {
+				within, between = within || b.ASN == local, between || b.ASN != local
+			}
 		}
 		switch {
 		case sessions == 0 && len(v.Nodes) > 0:
 			c.Add(p+".nodes", "none of these nodes peers with any of the VIP's neighbors: the VIP would never be announced")
-		case sessions == 0:
+		case !within && !between:
 		case !within && v.LocalPreference != nil:
 			c.Add(p+".local_preference", "works within one AS only, and no neighbor that the VIP is announced to is in the local AS")
 		case !between && v.ASPathPrepend != nil:

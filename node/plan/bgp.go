@@ -11,6 +11,7 @@ import (
 
 	"github.com/pharos-lb/pharos/bgp"
 	"github.com/pharos-lb/pharos/bgp/bfd"
+	"github.com/pharos-lb/pharos/bgp/discover"
 	"github.com/pharos-lb/pharos/bgp/relay"
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/config/formats"
@@ -35,6 +36,9 @@ func BGPState(c config.Config, self nodefile.Config, open func(vip string) bool)
 	var routes []bgp.Route     // This collects the routes of the current neighbor.
 	var distinct [][]bgp.Route // This has the distinct route lists of earlier neighbors, so that equal lists are shared.
 	for n := range c.NeighborsOf(self.Name) {
+		if n.LocalASN == 0 {
+			continue // RouteTo has the reason.
+		}
 		role, err := relay.ParseRole(string(n.LocalRole))
 		if err != nil {
 			return bgp.State{}, fmt.Errorf("neighbor %s: %w", n.Name, err)
@@ -44,6 +48,10 @@ func BGPState(c config.Config, self nodefile.Config, open func(vip string) bool)
 			HoldTime: n.HoldTime, ConnectRetry: n.ConnectRetry,
 			Password: relay.Password(n.Password), TTLSecurity: n.TTLSecurity, Multihop: n.Multihop,
 			Passive: n.Passive, Source: n.SourceOf(self.Name), LocalRole: role, BFD: bfdConfig(n),
+			Discover: discover.Target{Interface: n.Interface, Gateway: gatewayFamilies[n.Gateway]},
+		}
+		if n.ASN == config.ExternalASN {
+			bn.ASN = 0
 		}
 		routes = routes[:0]
 		for _, v := range c.VIPs {
@@ -72,6 +80,8 @@ func BGPState(c config.Config, self nodefile.Config, open func(vip string) bool)
 	return state, nil
 }
 
+var gatewayFamilies = map[config.Family]discover.Family{"ipv4": discover.IPv4, "ipv6": discover.IPv6}
+
 func bfdConfig(n config.Neighbor) *bfd.Config {
 	if n.BFD == nil {
 		return nil
@@ -88,6 +98,9 @@ func RouteTo(n config.Neighbor, v config.VIP, self nodefile.Config, a netip.Addr
 	}
 	if !v.SelectsNeighbor(n.Name) {
 		return bgp.Route{}, &announce.Reason{Code: announce.ReasonNeighborNotSelected, Message: "the VIP's list of neighbors does not include this one"}, nil
+	}
+	if n.LocalASN == 0 {
+		return bgp.Route{}, &announce.Reason{Code: announce.ReasonInvalid, Message: config.NoLocalASN}, nil
 	}
 	hop, ok := nextHop(n, self, a)
 	if !ok {
@@ -131,11 +144,14 @@ func nextHops(c config.Config, self nodefile.Config, v config.VIP) int {
 // It is one of the neighbor's next_hops for this node, or else one of the node's own
 // addresses, and always of the VIP's address family. If there are several, nextHop takes the
 // one that is probably on the neighbor's subnet: it has the longest common prefix with the
-// neighbor's address.
+// neighbor's address. For a discovered router, only the speaker knows the node's address on the
+// link, so the result is unspecified.
 func nextHop(n config.Neighbor, self nodefile.Config, vip netip.Addr) (netip.Addr, bool) {
 	candidates := self.Addresses
 	if o, ok := n.NextHops[self.Name]; ok {
 		candidates = o
+	} else if n.Unnumbered() || n.Gateway != "" && n.OverIPv4() == vip.Is4() {
+		return netip.IPv6Unspecified(), true
 	}
 	best, common := netip.Addr{}, -1
 	for _, a := range candidates {
@@ -143,7 +159,7 @@ func nextHop(n config.Neighbor, self nodefile.Config, vip netip.Addr) (netip.Add
 			continue
 		}
 		same := 0
-		if a.Is4() == n.Address.Is4() {
+		if a.BitLen() == n.Address.BitLen() {
 			same = commonBits(a, n.Address)
 		}
 		if same > common {

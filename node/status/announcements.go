@@ -45,11 +45,9 @@ type peering struct {
 func peerings(c config.Config, self nodefile.Config, handed *bgp.State, sessions []bgp.SessionStatus) []*peering {
 	var all []*peering
 	named := make(map[string]*peering, len(c.Neighbors))
-	for _, n := range c.Neighbors {
-		if n.SelectsNode(self.Name) {
-			named[n.Name] = &peering{Neighbor: n, down: []announce.Reason{{Code: announce.ReasonSessionDown, Message: "there is no BGP session with this neighbor yet"}}}
-			all = append(all, named[n.Name])
-		}
+	for n := range c.NeighborsOf(self.Name) {
+		named[n.Name] = &peering{Neighbor: n, down: []announce.Reason{{Code: announce.ReasonSessionDown, Message: "there is no BGP session with this neighbor yet"}}}
+		all = append(all, named[n.Name])
 	}
 	for _, s := range sessions {
 		if p := named[s.Neighbor]; p != nil {
@@ -191,12 +189,12 @@ func describeRouting(v *reconcile.View, self nodefile.Config, sessions []bgp.Ses
 	c := v.Peering.In(v.Config)
 	var described []*pharosv1.SessionStatus
 	for _, s := range sessions {
-		described = append(described, describeSession(s, c.Neighbors))
+		described = append(described, describeSession(s))
 	}
 	return described, func(yield func(*pharosv1.Announcement) bool) {
 		neighbors := make(map[string]*config.Neighbor, len(c.Neighbors))
-		for i := range c.Neighbors {
-			neighbors[c.Neighbors[i].Name] = &c.Neighbors[i]
+		for n := range c.NeighborsOf(self.Name) {
+			neighbors[n.Name] = &n
 		}
 		words := wording{reasons: memo.PerList[announce.Reason, []*pharosv1.Reason]{}}
 		var out *pharosv1.Announcement
@@ -270,6 +268,9 @@ func (a announcement) describeAttributes(out *pharosv1.Announcement, to *config.
 	out.Rank = a.rank
 	out.NextHop, out.Med, out.LocalPreference = words.nextHop.of(r.NextHop), r.MED, r.LocalPref
 	out.LinkBandwidth = r.Bandwidth
+	if r.NextHop.IsUnspecified() {
+		out.NextHop = "self" // the session's local address
+	}
 	for _, c := range r.Communities {
 		out.Communities = append(out.Communities, formats.FormatCommunity(c))
 	}

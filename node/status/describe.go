@@ -28,7 +28,7 @@ func describe(v *reconcile.View, ps proxy.Status, sessions []bgp.SessionStatus) 
 	out.Engine, out.Connections, out.InFlight = ps.Engine, int64(ps.Connections), int64(ps.InFlight)
 	out.Warnings = slices.Concat(v.Warnings, ps.Warnings)
 	for _, s := range sessions {
-		out.Sessions = append(out.Sessions, describeSession(s, v.Config.Neighbors))
+		out.Sessions = append(out.Sessions, describeSession(s))
 	}
 	for _, l := range ps.Listeners {
 		out.Listeners = append(out.Listeners, &pharosv1.ListenerStatus{
@@ -59,10 +59,10 @@ func describeVIPs(v *reconcile.View, sessions []bgp.SessionStatus) *pharosv1.Nod
 	return out
 }
 
-func describeSession(s bgp.SessionStatus, neighbors []config.Neighbor) *pharosv1.SessionStatus {
+func describeSession(s bgp.SessionStatus) *pharosv1.SessionStatus {
 	out := &pharosv1.SessionStatus{
 		Neighbor: s.Neighbor, State: s.State, Since: stamp(s.Since), Announced: texts(s.Announced),
-		LastError: s.LastError, Flaps: int32(s.Flaps),
+		LastError: s.LastError, Flaps: int32(s.Flaps), Asn: s.ASN,
 	}
 	if b := s.BFD; b != nil {
 		out.Bfd = &pharosv1.BFDStatus{
@@ -72,10 +72,8 @@ func describeSession(s bgp.SessionStatus, neighbors []config.Neighbor) *pharosv1
 			Discriminator: b.Discriminator, RemoteDiscriminator: b.RemoteDiscriminator,
 		}
 	}
-	for i := range neighbors {
-		if n := &neighbors[i]; n.Name == s.Neighbor {
-			out.Address, out.Asn = n.Address.String(), n.ASN
-		}
+	if s.Address.IsValid() {
+		out.Address = s.Address.String()
 	}
 	return out
 }

@@ -74,6 +74,8 @@ neighbors:
     source: {n1: "2001:db8:3::11", n2: "2001:db8:3::12"}
     slow_start: 1m
     announce_node: true
+  - {name: uplink1, interface: eth1, asn: external}
+  - {name: uplink2, gateway: ipv4, asn: 65002, local_asn: 65010}
 nodes:
   - {name: n1, zone: east, weight: 4, asn: 65011}
 certificates:

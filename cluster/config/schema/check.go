@@ -269,6 +269,7 @@ func (c *Checker) number(path string, v reflect.Value, f *Field) {
 		n = v.Float()
 	}
 	switch {
+	case f.Named != "" && n == Named:
 	case f.Bounds != nil && !f.Bounds.Holds(n):
 		c.Add(path, "is %s, must be %s", EncodeValue(v, f).Text, f.Bounds)
 	case len(f.Words) > 0 && !slices.Contains(f.Words, fmt.Sprint(v)):

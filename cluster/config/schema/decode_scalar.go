@@ -65,7 +65,18 @@ func (r *Decoder) integer(path string, n yamldoc.Node, to reflect.Value, f *Fiel
 	if n.Kind == yamldoc.Bool && f.truth != "" {
 		n = yamldoc.Node{Kind: yamldoc.Integer, At: n.At, Text: map[string]string{"true": f.truth, "false": "0"}[n.Text]}
 	}
-	v, ok := r.digits(path, n, limitsOf(to.Type()), f)
+	within := limitsOf(to.Type())
+	if f.Named != "" {
+		switch within.high = Named - 1; {
+		case n.Text == f.Named:
+			to.SetUint(Named)
+			return
+		case n.Kind == yamldoc.Text && yamldoc.Unquoted(n).Kind == yamldoc.Text:
+			r.wrong(path, n, "is %s, must be a whole number or %s", diag.Quote(n.Text), f.Named)
+			return
+		}
+	}
+	v, ok := r.digits(path, n, within, f)
 	switch {
 	case !ok:
 	case to.CanUint():

@@ -121,6 +121,9 @@ func (d *Encoder) value(v reflect.Value, f *Field) yamldoc.Node {
 	case reflect.Int:
 		return yamldoc.Node{Kind: yamldoc.Integer, Text: strconv.FormatInt(v.Int(), 10)}
 	default:
+		if f.Named != "" && v.Uint() == Named {
+			return yamldoc.TextNode(f.Named)
+		}
 		return yamldoc.Node{Kind: yamldoc.Integer, Text: fmt.Sprint(v)}
 	}
 }

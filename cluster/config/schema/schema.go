@@ -25,6 +25,7 @@ import (
 //	range     the lowest and highest value; "(0..1" leaves the 0 out
 //	off       one more value, which turns the function off; for text, "no" and "false"
 //	          do the same
+//	named     a word that a uint32 may be instead of a number; the model has Named for it
 //	truth     the number that true stands for; false is 0
 //	whole     a duration is in whole seconds
 //	unit      a number is a size in "bytes" or "MB", which a document may write as 512k or 10MB
@@ -45,6 +46,9 @@ import (
 
 // SingleKey is the key of a value that stands in place of a mapping.
 const SingleKey = ""
+
+// Named is the value of a field that was given as the word in its tag "named". It cannot be given as a number.
+const Named = math.MaxUint32
 
 // role is a special meaning of a field.
 type role string
@@ -86,6 +90,7 @@ type Field struct {
 	Protocols, Words       []string
 	Format, Keys           string
 	Unit                   string // "bytes" or "MB" for a size
+	Named                  string
 	Max                    int    // 0: unbounded
 	truth, off             string // off is for text fields only
 	Ref, least, null       string
@@ -151,7 +156,7 @@ func fieldOf(index int, s reflect.StructField) Field {
 		Whole: s.Tag.Get("whole") == "true", Statuses: s.Tag.Get("statuses") == "true", Single: s.Tag.Get("single") == "ok",
 		Protocols: strings.Fields(s.Tag.Get("for")), Words: strings.Fields(s.Tag.Get("words")),
 		Format: s.Tag.Get("format"), Keys: s.Tag.Get("keys"), Unit: s.Tag.Get("unit"),
-		truth: s.Tag.Get("truth"), Ref: s.Tag.Get("ref"), least: s.Tag.Get("least"), null: s.Tag.Get("null"),
+		Named: s.Tag.Get("named"), truth: s.Tag.Get("truth"), Ref: s.Tag.Get("ref"), least: s.Tag.Get("least"), null: s.Tag.Get("null"),
 	}
 	inner := s.Type
 	for inner.Kind() == reflect.Pointer || inner.Kind() == reflect.Slice || inner.Kind() == reflect.Map {

@@ -48,7 +48,7 @@ const (
 const configRoot = "config"
 
 // limitingTags are the tags that limit which stored values a build accepts.
-var limitingTags = []string{"required", "for", "range", "off", "whole", "words", "format", "keys", "max", "single", "statuses", "empty"}
+var limitingTags = []string{"required", "for", "range", "off", "named", "whole", "words", "format", "keys", "max", "single", "statuses", "empty"}
 
 // NewTerm returns the Term for a type, with those of the tags that limit its values.
 func NewTerm(typ string, tags reflect.StructTag) Term {

@@ -200,6 +200,8 @@ func numberRule(e ast.Expr, tag reflect.StructTag) rule {
 	case tag.Get("statuses") != "":
 		r.Pattern, r.PatternError = statusPattern, `Must be a status, or a range such as "200-299".`
 		r.Minimum, r.Maximum = new(200.0), new(599.0)
+	case tag.Get("named") != "":
+		r.Pattern, r.PatternError = integerPattern+"|^"+tag.Get("named")+"$", "Must be a whole number, or "+tag.Get("named")+"."
 	case tag.Get("truth") != "":
 		r.Type, r.Pattern = append(r.Type, "boolean"), integerPattern+"|"+booleanPattern
 	}

@@ -96,6 +96,7 @@ func (m model) takes(e ast.Expr, tag reflect.StructTag) string {
 			add("", low, " to "+high)
 		}
 	}
+	add("or ", tag.Get("named"), "")
 	add("", tag.Get("off"), " turns it off")
 	add("true means ", tag.Get("truth"), "")
 	if tag.Get("single") != "" {
