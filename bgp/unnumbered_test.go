@@ -1,28 +1,26 @@
 package bgp
 
 import (
+	"context"
+	"fmt"
 	"net/netip"
+	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pharos-lb/pharos/bgp/discover"
 )
 
-// bareLink starts a router whose link, r1 for the index 1, has only link-local addresses. That of the router is given.
-func bareLink(t *testing.T, index int, dir, address string) *router {
-	t.Helper()
-	r := startMachine(t, index, dir)
-	link := "r" + string(rune('0'+index))
-	run(t, "ip", "addr", "flush", "dev", link)
-	run(t, "ip", "addr", "add", "fe80::2/64", "dev", link, "nodad")
-	r.run("sh", "-c", "ip addr flush dev eth0 && ip addr add "+address+"/64 dev eth0 nodad && echo 1 >/proc/sys/net/ipv6/conf/all/forwarding")
-	return r
-}
-
+// startUnnumberedFRR starts a router whose link, r1 for the index 1, has only link-local addresses: the given one at the
+// router, and fe80::2 at the node. extra has more lines for bgpd.
 func startUnnumberedFRR(t *testing.T, index int, address, extra string) *router {
 	t.Helper()
 	needFRR(t)
-	r := bareLink(t, index, frrOwnedDir(t), address)
+	r, link := startMachine(t, index, frrOwnedDir(t)), fmt.Sprint("r", index)
+	run(t, "ip", "addr", "flush", "dev", link)
+	run(t, "ip", "addr", "add", "fe80::2/64", "dev", link, "nodad")
+	r.run("sh", "-c", "ip addr flush dev eth0 && ip addr add "+address+"/64 dev eth0 nodad && echo 1 >/proc/sys/net/ipv6/conf/all/forwarding")
 	r.write("zebra.conf", "no zebra nexthop kernel enable\n")
 	r.write("bfdd.conf", "")
 	r.write("bgpd.conf", `frr defaults datacenter
@@ -48,26 +46,190 @@ func discovered(index int, target discover.Target) Neighbor {
 	return n
 }
 
-// awaitForwarding waits until the router's kernel sends both VIPs to the node's link-local address.
-func (r *router) awaitForwarding() {
+// awaitForwarding waits until the router's kernel sends both VIPs to a link-local address.
+func (r *router) awaitForwarding(to string) {
 	r.t.Helper()
 	eventually(r.t, "the router has both routes", func() bool {
 		// For IPv4, FRR may use 169.254.0.1, with a static ARP entry for the node.
-		routes := strings.ReplaceAll(r.run("sh", "-c", "ip route show "+vip4+"; ip -6 route show "+vip6), "169.254.0.1", "fe80::2")
-		return strings.Count(routes, "fe80::2 dev eth0") == 2
+		routes := strings.ReplaceAll(r.run("sh", "-c", "ip route show "+vip4+"; ip -6 route show "+vip6), "169.254.0.1", to)
+		return strings.Count(routes, to+" dev eth0") == 2
 	})
 }
 
-func TestUnnumberedWithFRR(t *testing.T) {
+func says(text string) func(SessionStatus) bool {
+	return func(st SessionStatus) bool { return strings.Contains(st.LastError, text) }
+}
+
+func peersWith(router string) func(SessionStatus) bool {
+	return func(st SessionStatus) bool { return len(st.Announced) > 0 && st.Address.String() == router }
+}
+
+func TestTwoUnnumberedRoutersWithOneAddressSurviveAnUpgrade(t *testing.T) {
 	if ranBesideOthers(t) {
 		return
 	}
-	r := startUnnumberedFRR(t, 1, "fe80::1", " neighbor eth0 bfd")
-	s := startSpeaker(t)
-	reconcile(t, s, state(watched(discovered(1, discover.Target{Interface: "r1"}), wide)))
-	st := awaitStatus(t, s, "tor1", "BGP and BFD up", bfdUp)
-	if st.Address.String() != "fe80::1%r1" || st.ASN != 65000 {
-		t.Errorf("the status has the router %s in AS %d", st.Address, st.ASN)
+	r1 := startUnnumberedFRR(t, 1, "fe80::1", " neighbor eth0 bfd")
+	r2 := startUnnumberedFRR(t, 2, "fe80::1", " neighbor eth0 bfd\n neighbor eth0 password unnumbered\n neighbor eth0 ttl-security hops 1")
+	guarded := watched(discovered(2, discover.Target{Interface: "r2"}), wide)
+	guarded.Password, guarded.TTLSecurity = "unnumbered", 1
+	both := state(watched(discovered(1, discover.Target{Interface: "r1"}), wide), guarded)
+	sessions := detached(t, both, func(s *Speaker) {
+		for i, r := range []*router{r1, r2} {
+			st := awaitStatus(t, s, fmt.Sprint("tor", i+1), "BGP and BFD up", bfdUp)
+			if st.Address.String() != fmt.Sprint("fe80::1%r", i+1) || st.ASN != 65000 {
+				t.Errorf("the status has the router %s in AS %d", st.Address, st.ASN)
+			}
+			r.awaitForwarding("fe80::2")
+		}
+	})
+	if len(sessions) != 2 {
+		t.Fatalf("%d sessions were handed over", len(sessions))
 	}
-	r.awaitForwarding()
+	s := successor(t, both, sessions)
+	for _, e := range sessions {
+		st := awaitStatus(t, s, e.Neighbor, "continued", func(st SessionStatus) bool { return bfdUp(st) && st.Since.Equal(e.Since) })
+		if st.BFD.Discriminator == 0 || !st.BFD.Since.Equal(e.BFD.Since) {
+			t.Errorf("BFD with %s started again: %+v", e.Neighbor, st.BFD)
+		}
+	}
+	both.Neighbors[0].Routes = nil
+	reconcile(t, s, both)
+	eventually(t, "the withdrawal", func() bool { return len(r1.paths("ipv4", vip4))+len(r1.paths("ipv6", vip6)) == 0 })
+	r2.awaitForwarding("fe80::2")
+}
+
+func TestAnUnnumberedSessionFollowsItsLink(t *testing.T) {
+	if ranBesideOthers(t) {
+		return
+	}
+	needFRR(t)
+	s := startSpeaker(t)
+	n := discovered(1, discover.Target{Interface: "r1"})
+	n.HoldTime = time.Minute // A replaced router must be found without the help of BGP.
+	reconcile(t, s, state(n))
+	awaitStatus(t, s, "tor1", "the missing interface", says("this node has no interface r1"))
+
+	const patient = " neighbor eth0 timers 20 60"
+	r := startUnnumberedFRR(t, 1, "fe80::1", patient)
+	awaitStatus(t, s, "tor1", "the first router", peersWith("fe80::1%r1"))
+
+	// Another router takes the port, and the link stays up.
+	r.run("ip", "addr", "flush", "dev", "eth0")
+	r.kill("bgpd")
+	r.kill("zebra")
+	r.run("sh", "-c", "ip link set eth0 address 02:00:00:00:00:07 && ip addr add fe80::7/64 dev eth0 nodad")
+	r.startDaemon("zebra")
+	r.startDaemon("bgpd")
+	replaced := time.Now()
+	awaitStatus(t, s, "tor1", "the second router", peersWith("fe80::7%r1"))
+	t.Logf("the new router had the routes after %s", time.Since(replaced))
+	r.awaitForwarding("fe80::2")
+
+	run(t, "ip", "link", "set", "r1", "down")
+	awaitStatus(t, s, "tor1", "the link down", says("interface r1 is down"))
+	run(t, "ip", "link", "del", "r1")
+	r = startUnnumberedFRR(t, 1, "fe80::1", patient)
+	awaitStatus(t, s, "tor1", "the router on the new interface", peersWith("fe80::1%r1"))
+
+	run(t, "sh", "-c", "ip addr flush dev r1 && ip addr add fe80::3/64 dev r1")
+	awaitStatus(t, s, "tor1", "duplicate address detection", says("tentative"))
+}
+
+func TestARouterWithoutExtendedNextHopsGetsOnlyIPv6(t *testing.T) {
+	if ranBesideOthers(t) {
+		return
+	}
+	r := startUnnumberedFRR(t, 1, "fe80::1", " no neighbor eth0 capability extended-nexthop")
+	s := startSpeaker(t)
+	reconcile(t, s, state(discovered(1, discover.Target{Interface: "r1"})))
+	eventually(t, "the IPv6 route", func() bool { return len(r.paths("ipv6", vip6)) == 1 })
+	st := awaitStatus(t, s, "tor1", "an announcement", peersWith("fe80::1%r1"))
+	if fmt.Sprint(st.Announced, st.Unspoken) != "["+vip6+"] ["+vip4+"]" || !says("RFC 8950")(st) {
+		t.Errorf("status: %+v", st)
+	}
+}
+
+// Two nodes and the router are on one switch.
+func TestNodesDoNotTakeEachOtherForRouters(t *testing.T) {
+	if ranBesideOthers(t) {
+		return
+	}
+	startUnnumberedFRR(t, 1, "fe80::1", "")
+	run(t, "sh", "-ec", `ip link add switch type bridge mcast_snooping 0; ip addr flush dev r1; ip link set r1 master switch; ip link set switch up
+for n in 4 5; do
+	ip link add n$n type veth peer name port$n; ip link set n$n addrgenmode none; ip addr add fe80::$n/64 dev n$n nodad
+	ip link set port$n master switch up; ip link set n$n up
+done`)
+	results := make(chan discover.Result)
+	for _, link := range []string{"n4", "n5"} {
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		go discover.Target{Interface: link}.Watch(ctx, discover.Result{}, func(r discover.Result) {
+			select {
+			case results <- r:
+			case <-ctx.Done():
+			}
+		})
+	}
+	for found := 0; found < 2; {
+		select {
+		case r := <-results:
+			if r.Router.IsValid() && (r.Router.WithZone("").String() != "fe80::1" || r.Problem != "") {
+				t.Fatalf("found %+v", r)
+			} else if r.Router.IsValid() {
+				found++
+			}
+		case <-time.After(20 * time.Second):
+			t.Fatal("the router was not found")
+		}
+	}
+	if routes := output(t, exec.Command("ip", "-6", "route", "show", "default")); strings.Contains(routes, "fe80::4") || strings.Contains(routes, "fe80::5") {
+		t.Errorf("a node became a default router: %s", routes)
+	}
+}
+
+func TestASessionFollowsTheDefaultGateway(t *testing.T) {
+	if ranBesideOthers(t) {
+		return
+	}
+	routers := []*router{startRouter(t, routerConfig{index: 1, asn: 65001, remote: 65010}), startRouter(t, routerConfig{index: 2, asn: 65002, remote: 65010})}
+	s := startSpeaker(t)
+	n := discovered(1, discover.Target{Gateway: discover.IPv4})
+	n.Routes = n.Routes[:1]
+	reconcile(t, s, state(n))
+	awaitStatus(t, s, "tor1", "no gateway", says("has no IPv4 default gateway"))
+	run(t, "ip", "route", "add", "default", "nexthop", "via", "10.0.1.1", "nexthop", "via", "10.0.2.1")
+	awaitStatus(t, s, "tor1", "two gateways", says("[10.0.1.1 10.0.2.1]: set this neighbor's interface"))
+	carries := func(index int) {
+		t.Helper()
+		awaitStatus(t, s, "tor1", "the gateway", peersWith(fmt.Sprintf("10.0.%d.1", index)))
+		eventually(t, "only the gateway has the route, to the node's address on its link", func() bool {
+			p := routers[index-1].paths("ipv4", vip4)
+			return len(p) == 1 && p[0].Nexthops[0].IP == fmt.Sprintf("10.0.%d.2", index) && len(routers[2-index].paths("ipv4", vip4)) == 0
+		})
+	}
+	run(t, "ip", "route", "replace", "default", "via", "10.0.1.1")
+	carries(1)
+	run(t, "ip", "route", "replace", "default", "via", "10.0.2.1")
+	carries(2)
+
+	run(t, "ip", "route", "replace", "default", "nexthop", "via", "10.0.1.1", "nexthop", "via", "10.0.2.1")
+	n.Discover.Interface = "r1"
+	reconcile(t, s, state(n))
+	carries(1)
+
+	n.Discover = discover.Target{Gateway: discover.IPv6}
+	n.Routes = []Route{route(vip6, "::")}
+	run(t, "ip", "route", "add", "default", "via", "fd00:2::1")
+	reconcile(t, s, state(n))
+	awaitStatus(t, s, "tor1", "the IPv6 gateway", peersWith("fd00:2::1"))
+}
+
+func TestAnExternalRouterMayNotHaveTheLocalASN(t *testing.T) {
+	r := newFakeRouter(t, bothFamilies())
+	n := r.neighbor("one", route(vip4, "10.0.1.2"))
+	n.ASN, n.LocalASN = 0, n.ASN
+	s := startSpeaker(t)
+	reconcile(t, s, state(n))
+	awaitStatus(t, s, "one", "the refusal", says("the router reports AS 65000, but asn is external"))
 }
