@@ -12,15 +12,22 @@ import (
 	"github.com/pharos-lb/pharos/bgp/discover"
 )
 
-// startUnnumberedFRR starts a router whose link, r1 for the index 1, has only link-local addresses: the given one at the
-// router, and fe80::2 at the node. extra has more lines for bgpd.
-func startUnnumberedFRR(t *testing.T, index int, address, extra string) *router {
+// bareLink starts a machine whose link, r1 for the index 1, has only link-local addresses: the given one at the
+// router, and fe80::2 at the node.
+func bareLink(t *testing.T, index int, dir, address string) *router {
 	t.Helper()
-	needFRR(t)
-	r, link := startMachine(t, index, frrOwnedDir(t)), fmt.Sprint("r", index)
+	r, link := startMachine(t, index, dir), fmt.Sprint("r", index)
 	run(t, "ip", "addr", "flush", "dev", link)
 	run(t, "ip", "addr", "add", "fe80::2/64", "dev", link, "nodad")
 	r.run("sh", "-c", "ip addr flush dev eth0 && ip addr add "+address+"/64 dev eth0 nodad && echo 1 >/proc/sys/net/ipv6/conf/all/forwarding")
+	return r
+}
+
+// startUnnumberedFRR starts FRR on a bareLink. extra has more lines for bgpd.
+func startUnnumberedFRR(t *testing.T, index int, address, extra string) *router {
+	t.Helper()
+	needFRR(t)
+	r := bareLink(t, index, frrOwnedDir(t), address)
 	r.write("zebra.conf", "no zebra nexthop kernel enable\n")
 	r.write("bfdd.conf", "")
 	r.write("bgpd.conf", `frr defaults datacenter
@@ -139,10 +146,16 @@ func TestARouterWithoutExtendedNextHopsGetsOnlyIPv6(t *testing.T) {
 	if ranBesideOthers(t) {
 		return
 	}
-	r := startUnnumberedFRR(t, 1, "fe80::1", " no neighbor eth0 capability extended-nexthop")
+	needDaemon(t, birdBin, "bird2")
+	b := &bird{router: bareLink(t, 1, t.TempDir(), "fe80::1")}
+	b.write("bird.conf", `router id 10.0.0.1;
+protocol device {}
+protocol radv { interface "eth0" { default lifetime 0; }; }
+protocol bgp node { local as 65000; neighbor fe80::2%eth0 external; passive on; ipv4 { import all; export none; }; ipv6 { import all; export none; }; }
+`)
+	b.start()
 	s := startSpeaker(t)
 	reconcile(t, s, state(discovered(1, discover.Target{Interface: "r1"})))
-	eventually(t, "the IPv6 route", func() bool { return len(r.paths("ipv6", vip6)) == 1 })
 	st := awaitStatus(t, s, "tor1", "an announcement", peersWith("fe80::1%r1"))
 	if fmt.Sprint(st.Announced, st.Unspoken) != "["+vip6+"] ["+vip4+"]" || !says("RFC 8950")(st) {
 		t.Errorf("status: %+v", st)
@@ -231,5 +244,6 @@ func TestAnExternalRouterMayNotHaveTheLocalASN(t *testing.T) {
 	n.ASN, n.LocalASN = 0, n.ASN
 	s := startSpeaker(t)
 	reconcile(t, s, state(n))
+	r.accept()
 	awaitStatus(t, s, "one", "the refusal", says("the router reports AS 65000, but asn is external"))
 }

@@ -141,11 +141,11 @@ func checkNeighbors(c *Checker, cfg Config) {
 		b.checkNextHops(c, p+".next_hops")
 		b.checkTransport(c, p)
 		b.checkSources(c, p+".source")
+		if c.Sure(p+".local_asn") && !c.Has(p, "local_asn", b) && !c.Incomplete["nodes"] {
+			b.checkNodeASNs(c, p, cfg)
+		}
 		if !c.Sure(p+".asn") || !c.Sure(p+".local_asn") || b.ASN == 0 {
 			continue
-		}
-		if !c.Has(p, "local_asn", b) && !c.Incomplete["nodes"] {
-			b.checkNodeASNs(c, p, cfg)
 		}
 		for _, local := range cfg.localASNs(b) {
 			if b.checkAttributes(c, p, local) {
@@ -226,9 +226,6 @@ func (n Neighbor) checkRouter(c *Checker, path string) bool {
 		}
 		if n.Unnumbered() {
 			c.Useless(path, n, "address or gateway only, since BGP unnumbered uses the link-local address", "source", "next_hops")
-		}
-		if n.Interface == "lo" {
-			c.Add(path+".interface", "is lo, must be the interface that leads to the router")
 		}
 	}
 	return n.Address.IsValid() || n.Interface != "" || n.Gateway != ""

@@ -25,16 +25,22 @@ const (
 func TestTheManualsRouters(t *testing.T) {
 	t.Parallel()
 	kernel := section(t, page, "## The router's kernel", "## FRR")
-	frr, bird := kernel+section(t, page, "## FRR", "## BIRD"), kernel+section(t, page, "## BIRD", "")
+	frr, bird := kernel+section(t, page, "## FRR", "## BIRD"), kernel+section(t, page, "## BIRD", "## One neighbor")
+	gateway := section(t, page, "### The default gateway", "### BGP unnumbered")
+	unnumbered, ownASNs := section(t, page, "### BGP unnumbered", "#### FRR"), section(t, page, "### An ASN for each node", "## Other")
+	bareFRR, bareBIRD := frr+section(t, page, "#### FRR", "#### BIRD"), kernel+section(t, page, "#### BIRD", "### An ASN")
 	for i, tt := range []struct {
 		name, image string
 		text        string // what the reader of the manual finds
 		another     bool   // the release of routerFrom
+		neighbors   string // a text with neighbors in place of those in Install
 	}{
-		{"FRR", "frr", frr, false},
-		{"BIRD", "bird", bird, false},
-		{"another FRR", "frr", frr, true},
-		{"another BIRD", "bird", bird, true},
+		{"FRR", "frr", frr, false, ""},
+		{"BIRD", "bird", bird, false, gateway},
+		{"another FRR", "frr", frr, true, gateway},
+		{"another BIRD", "bird", bird, true, ""},
+		{"unnumbered FRR", "frr", bareFRR, routerFrom() != "", ownASNs},
+		{"unnumbered BIRD", "bird", bareBIRD, routerFrom() != "", unnumbered},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			tight(t)
@@ -46,7 +52,13 @@ func TestTheManualsRouters(t *testing.T) {
 				flags = []string{"--router-from", routerFrom()}
 			}
 			s := bringUpManual(t, fmt.Sprintf("manual%d", i), tt.image, filesIn(tt.text), flags...)
-			newReader(s, openManual(t)).installs()
+			r := newReader(s, openManual(t))
+			r.installs()
+			if tt.neighbors != "" {
+				document := r.document("neighbors:")
+				r.put("cluster.yaml", neighborsKey.ReplaceAllLiteralString(document, yamlBlock.FindStringSubmatch(tt.neighbors)[1]))
+				r.enter("n1", "pharos apply -f")
+			}
 			s.spreads("tor1")
 			for _, vip := range s.lab.VIPs() {
 				s.reaches(vip, "10.0.1.2", "10.0.2.2", "10.0.3.2")
@@ -82,9 +94,10 @@ func section(t *testing.T, file, from, to string) string {
 }
 
 var (
-	fileBlock  = regexp.MustCompile("(?s)`(/etc/[^`\n]+)`:\n\n```\n(.*?)```\n")
-	daemonWord = regexp.MustCompile(`(?m)\b([a-z]+d)=yes\b`)
-	yamlBlock  = regexp.MustCompile("(?s)```yaml\n(.*?)```\n")
+	fileBlock    = regexp.MustCompile("(?s)`(/etc/[^`\n]+)`:\n\n```\n(.*?)```\n")
+	daemonWord   = regexp.MustCompile(`(?m)\b([a-z]+d)=yes\b`)
+	neighborsKey = regexp.MustCompile(`(?m)^neighbors:\n(  .*\n)+`)
+	yamlBlock    = regexp.MustCompile("(?s)```yaml\n(.*?)```\n")
 )
 
 // filesIn are the files that a text has the reader write, by name.

@@ -90,18 +90,18 @@ func portRefusals(c config.Config, known []nodefile.Config) (faults diag.FieldEr
 
 // portTaken returns why the port of a listener is taken, or "" if it is free.
 func portTaken(c config.Config, l config.Listener, known []nodefile.Config) string {
-	meets := func(a netip.Addr) bool { // asked last, since there may be thousands of VIPs
-		return slices.ContainsFunc(VIPOf(c, l.VIP).Addresses, func(b netip.Addr) bool { return a.Is4() == b.Is4() })
+	meets := func(ipv4 bool) bool { // asked last, since there may be thousands of VIPs
+		return slices.ContainsFunc(VIPOf(c, l.VIP).Addresses, func(b netip.Addr) bool { return ipv4 == b.Is4() })
 	}
 	datagrams := l.Protocol == config.ProtocolUDP
 	watched := datagrams && slices.Contains(bfd.Ports(), l.Port)
 	for i := range c.Neighbors {
 		n := &c.Neighbors[i]
 		switch {
-		case watched && n.BFD != nil && meets(n.Address):
+		case watched && n.BFD != nil && meets(n.OverIPv4()):
 			return fmt.Sprintf("which the nodes use to receive BFD packets from neighbor %q", n.Name)
-		case !datagrams && n.Passive && n.Port == l.Port && meets(n.Address):
-			if slices.ContainsFunc(n.Nodes, func(node string) bool { return !n.SourceOf(node).IsValid() }) {
+		case !datagrams && n.Passive && n.Port == l.Port && meets(n.OverIPv4()):
+			if len(n.Nodes) == 0 || slices.ContainsFunc(n.Nodes, func(node string) bool { return !n.SourceOf(node).IsValid() }) {
 				return fmt.Sprintf("on which the nodes listen at all addresses for the passive neighbor %q", n.Name)
 			}
 		}
@@ -109,7 +109,7 @@ func portTaken(c config.Config, l config.Listener, known []nodefile.Config) stri
 	for _, node := range known {
 		at, err := netip.ParseAddrPort(node.Metrics)
 		everywhere := err == nil && at.Port() == l.Port && !datagrams && at.Addr().IsUnspecified()
-		if everywhere && (at.Addr().Is6() || meets(at.Addr())) {
+		if everywhere && (at.Addr().Is6() || meets(at.Addr().Is4())) {
 			return fmt.Sprintf("on which node %s serves its metrics at all addresses (metrics in the node file is %s)", node.Name, node.Metrics)
 		}
 	}

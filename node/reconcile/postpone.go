@@ -41,7 +41,7 @@ func (r *Reconciler) schedule(ctx context.Context, desired fsm.Desired, now time
 	var round time.Time
 	if r.running != nil {
 		p.desired, p.retry, p.until = &desired, retry, p.since.Add(r.names.Prefetch(desired, *r.running))
-		if turn, needed := turnFor(r.self.Name, r.running, &desired, r.bgp.speaker.Status); needed {
+		if turn, needed := turnFor(r.self.Name, r.members.Load(), r.running, &desired, r.bgp.speaker.Status); needed {
 			round = later(p.since, r.nextRound)
 			p.until = later(p.until, round.Add(turn))
 			if first && !retry && p.until.After(now) {
@@ -70,9 +70,11 @@ func later(a, b time.Time) time.Time {
 }
 
 // turnFor returns how long other nodes get to replace their BGP sessions, before this one does. The nodes derive
-// their order from the two configurations, so they need not talk about it. needed is false if turns would not help.
-func turnFor(self string, running, desired *fsm.Desired, sessions func() []bgp.SessionStatus) (turn time.Duration, needed bool) {
-	was, is := config.Config{Neighbors: running.Snapshot.Config.Neighbors}, config.Config{Neighbors: desired.Snapshot.Config.Neighbors}
+// their order from the two configurations and the members, if those are known, so they need not talk about it. needed is
+// false if turns would not help.
+func turnFor(self string, members *[]string, running, desired *fsm.Desired, sessions func() []bgp.SessionStatus) (turn time.Duration, needed bool) {
+	sessionsOf := func(c config.Config) config.Config { return config.Config{Neighbors: c.Neighbors, Nodes: c.Nodes} }
+	was, is := sessionsOf(running.Snapshot.Config), sessionsOf(desired.Snapshot.Config)
 	onCanary := func(t *fsm.Trial) bool { return t != nil && t.Canary != "" }
 	if was.Is(is) || onCanary(desired.Trial) || onCanary(running.Trial) {
 		return 0, false
@@ -84,6 +86,9 @@ func turnFor(self string, running, desired *fsm.Desired, sessions func() []bgp.S
 	var nodes []string
 	for _, n := range was.Neighbors {
 		nodes = append(nodes, n.Nodes...)
+	}
+	if members != nil && slices.ContainsFunc(was.Neighbors, func(n config.Neighbor) bool { return len(n.Nodes) == 0 }) {
+		nodes = append(nodes, *members...)
 	}
 	slices.Sort(nodes)
 	others := slices.DeleteFunc(slices.Compact(nodes), func(node string) bool {

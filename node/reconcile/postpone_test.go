@@ -44,6 +44,7 @@ func TestNodesReplaceTheirBGPSessionsInTurns(t *testing.T) {
 	}{
 		{name: "the first node", nodes: []string{"n2", "n1"}, change: slower},
 		{name: "the second node", nodes: []string{"n1", "a", "z"}, change: slower, turn: 1},
+		{name: "a neighbor for all nodes", change: slower, turn: 2},
 		{name: "the fourth node", nodes: []string{"a", "b", "c", "n1"}, change: slower},
 		{name: "a new name", nodes: []string{"a", "b", "n1"}, change: func(c *config.Config) { c.Neighbors[0].Name = "leaf" }, turn: 2},
 		{name: "the session is down", nodes: []string{"a", "n1"}, change: slower, down: true},
@@ -60,6 +61,7 @@ func TestNodesReplaceTheirBGPSessionsInTurns(t *testing.T) {
 					p.sessions[0].Announced = []netip.Prefix{netip.MustParsePrefix("198.51.100.1/32")}
 				}
 				r := reconcilerFor(t, p, false)
+				r.SetMembers([]string{"m1", "m2", "n1"})
 				before, after := nodetest.OneVIP(1, "a"), nodetest.OneVIP(2, "a")
 				before.Snapshot.Config.Neighbors[0].Nodes, after.Snapshot.Config.Neighbors[0].Nodes = tt.nodes, tt.nodes
 				tt.change(&after.Snapshot.Config)

@@ -2,6 +2,7 @@ package advice
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -63,10 +64,22 @@ func gapOf(c config.Config, v config.VIP, members []string) gap {
 		return gap{"there is no BGP neighbor", "add your router to neighbors, or set mode: arp if you do not use BGP", true}
 	}
 	idle := slices.Clone(v.Nodes) // the selected nodes without a session
+	lacking := map[string]bool{}  // the nodes without an ASN
 	var member, v4, v6 bool
 	for _, n := range c.Neighbors {
-		for _, node := range n.Nodes {
+		nodes := n.Nodes
+		if len(nodes) == 0 {
+			nodes = slices.Concat(members, v.Nodes)
+		}
+		if len(nodes) == 0 {
+			nodes = []string{""} // any node
+		}
+		for _, node := range nodes {
 			if !v.SelectsNeighbor(n.Name) || !v.SelectsNode(node) {
+				continue
+			}
+			if n.LocalASN == 0 && node != "" && c.Node(node).ASN == 0 {
+				lacking[node] = true
 				continue
 			}
 			idle = slices.DeleteFunc(idle, func(name string) bool { return name == node })
@@ -80,6 +93,8 @@ func gapOf(c config.Config, v config.VIP, members []string) gap {
 	}
 	lost := slices.DeleteFunc(slices.Clone(v.Addresses), func(a netip.Addr) bool { return a.Is4() && v4 || a.Is6() && v6 })
 	switch {
+	case len(lacking) > 0:
+		return gap{"there is no ASN for " + some(slices.Sorted(maps.Keys(lacking))), "give each node an asn in the top-level nodes, or set the neighbor's local_asn", !member}
 	case !member:
 		return gap{"no member of the cluster (" + some(members) + ") is among the announcing nodes", "correct the names in neighbors[].nodes and vips[].nodes, or join those nodes", true}
 	case len(lost) > 0:

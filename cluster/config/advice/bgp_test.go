@@ -16,6 +16,8 @@ func TestAdviceAboutVIPsWithoutNeighbors(t *testing.T) {
 	for _, tt := range []struct{ name, present, next, members, want string }{
 		{"no neighbor", "", web, "", "VIP web will not be announced, because there is no BGP neighbor"},
 		{"a neighbor", "", web + tor + "}]", "n1", ""},
+		{"a neighbor for all nodes", "", web + "neighbors: [{name: up, interface: eth1, asn: external, local_asn: 1}]", "", ""},
+		{"a member without an ASN", "", web + "neighbors: [{name: up, interface: eth1, asn: external}]\nnodes: [{name: n1, asn: 1}]", "n1 n2", "only partly announced, because there is no ASN for n2"},
 		{"ARP mode", "", "vips: [{name: web, addresses: [192.0.2.1], mode: arp}]", "", ""},
 		{"the last neighbor is removed", web + tor + "}]", web, "n1", "VIP web will be withdrawn and become unreachable, because there is no BGP neighbor"},
 		{"it was not announced before", web, web, "n1", "VIP web will not be announced"},

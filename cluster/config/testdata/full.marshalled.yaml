@@ -9,6 +9,7 @@ vips:
     med: 5
     as_path_prepend: 1
     local_preference: 50
+    site: standby
     min_healthy: 1
     fail_open: false
     probe: {interval: 200ms, timeout: 150ms, fall: 4}
@@ -110,6 +111,26 @@ neighbors:
     hold_time: 3s
     connect_retry: 1s
     source: {n1: "2001:db8:3::11", n2: "2001:db8:3::12"}
+    announce_node: true
+    slow_start: 1m
+  - name: uplink1
+    interface: eth1
+    port: 179
+    asn: external
+    hold_time: 3s
+    connect_retry: 1s
+  - name: uplink2
+    gateway: ipv4
+    port: 179
+    asn: 65002
+    local_asn: 65010
+    hold_time: 3s
+    connect_retry: 1s
+nodes:
+  - name: n1
+    zone: east
+    weight: 4
+    asn: 65011
 certificates:
   - name: api
     chain: |
@@ -726,7 +747,7 @@ pools:
     http2: true
     timeouts: {connect: 1s, response: 30s, idle: 2s}
     servers:
-      - {name: node_01, address: "10.0.1.10:8080", weight: 3, max_requests: 20}
+      - {name: node_01, address: "10.0.1.10:8080", weight: 3, zone: east, max_requests: 20}
       - {name: node_02, address: "unix:/run/app.sock", weight: 0, backup: true, unchecked: true}
       - {name: node_03, address: "app.internal:8080", weight: 1, check_port: 8009}
       - {name: node_04, address: "10.0.1.11:8080", weight: 1, connection: {send_proxy: v1}}
@@ -891,7 +912,7 @@ pools:
     servers: []
     servers_from: {dns: "_http._tcp.app.internal", max: 20}
     servers_by_dns:
-      - {name: east, dns: "_http._tcp.east.internal", max: 10, weight: 2, max_requests: 50}
+      - {name: east, dns: "_http._tcp.east.internal", max: 10, weight: 2, zone: east, max_requests: 50}
       - {name: sorry, dns: "sorry.internal:8080", backup: true, unchecked: true, connection: {send_proxy: v2}}
     resolvers:
       addresses: [10.0.0.53, "[2001:db8::53]:5353"]
