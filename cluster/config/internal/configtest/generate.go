@@ -78,6 +78,7 @@ func Generator() *rapid.Generator[config.Config] {
 		if rapid.Bool().Draw(t, "steering") {
 			c.Steering = g.steering()
 		}
+		g.discover(&c)
 		g.weigh(&c)
 		if rapid.Bool().Draw(t, "registry") || slices.ContainsFunc(c.Pools, func(p config.Pool) bool { return p.Source() != "" }) {
 			r := drawRecord[config.Registry](g)

@@ -73,6 +73,26 @@ func (g *generator) group(a, b *config.VIP) {
 	b.Group = a.Group
 }
 
+// discover may add a neighbor without an address, for all nodes.
+func (g *generator) discover(c *config.Config) {
+	if len(c.Neighbors) == 0 || !g.bool("has a discovered neighbor") {
+		return
+	}
+	b := config.Neighbor{
+		Name: "discovered-neighbor", Gateway: rapid.SampledFrom([]config.Family{"", "ipv4", "ipv6"}).Draw(g.T, "gateway"),
+		ASN: config.ExternalASN, Port: 179, HoldTime: 3 * time.Second, ConnectRetry: time.Second,
+	}
+	if b.Gateway == "" || g.bool("has an interface") {
+		b.Interface = "eth1"
+	}
+	if asn := rapid.Uint32Range(1, 23455).Draw(g.T, "local"); g.bool("nodes have ASNs") {
+		c.Nodes = append(c.Nodes, config.Node{Name: "node-with-asn", ASN: asn})
+	} else {
+		b.LocalASN = asn
+	}
+	c.Neighbors = append(c.Neighbors, b)
+}
+
 // weigh draws weights and slow starts, where they have an effect.
 func (g *generator) weigh(c *config.Config) {
 	for i := range c.Neighbors {

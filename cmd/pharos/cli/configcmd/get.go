@@ -91,6 +91,7 @@ checks are sealed too.`,
 				if len(args) == 0 && !o.AsTable() { // It is a document, like that of -o yaml.
 					snapshot.Config = snapshot.Config.Part(config.Platform)
 				}
+				nodes := snapshot.Config.Nodes
 				if len(args) > 0 {
 					if kind, snapshot.Config, err = configdoc.Select(snapshot.Config, args[0], name); err != nil {
 						return err
@@ -101,7 +102,7 @@ checks are sealed too.`,
 					return err
 				}
 				if kind == neighborKind {
-					return getNeighbors(ctx, cmd, o, client, snapshot, name, node)
+					return getNeighbors(ctx, cmd, o, client, snapshot, nodes, name, node)
 				}
 				if kind == nodeKind && name == "" && of == nil && o.AsTable() {
 					snapshot.Config.Nodes = withMembers(ctx, client, snapshot.Config)

@@ -34,18 +34,19 @@ type nodeSessionsView struct {
 
 // neighborsView has the configured neighbors, and the nodes' sessions with them.
 type neighborsView struct {
-	Version uint64             `json:"version"`
-	Config  config.Config      `json:"config"`
-	Nodes   []nodeSessionsView `json:"nodes"`
-	node    string             // show only this node; empty: all
+	Version  uint64             `json:"version"`
+	Config   config.Config      `json:"config"`
+	Nodes    []nodeSessionsView `json:"nodes"`
+	node     string             // show only this node; empty: all
+	settings config.Config      // has the nodes' own ASNs
 }
 
-func getNeighbors(ctx context.Context, cmd *cobra.Command, o *cli.Options, client *client.Client, snapshot config.Snapshot, name, node string) error {
+func getNeighbors(ctx context.Context, cmd *cobra.Command, o *cli.Options, client *client.Client, snapshot config.Snapshot, settings []config.Node, name, node string) error {
 	answer, err := client.Routing(ctx, &pharosv1.RoutingRequest{Neighbor: name, Node: node})
 	if err != nil {
 		return err
 	}
-	view := neighborsView{Version: snapshot.Version, Config: snapshot.Config, Nodes: []nodeSessionsView{}, node: node}
+	view := neighborsView{Version: snapshot.Version, Config: snapshot.Config, Nodes: []nodeSessionsView{}, node: node, settings: config.Config{Nodes: settings}}
 	for _, n := range answer.GetNodes() {
 		view.Nodes = append(view.Nodes, nodeSessionsView{Node: n.GetNode(), Error: n.GetError(), Sessions: views.SessionsOf(n.GetSessions())})
 	}
@@ -57,31 +58,53 @@ func getNeighbors(ctx context.Context, cmd *cobra.Command, o *cli.Options, clien
 func (v neighborsView) table(w io.Writer) {
 	cli.Row(w, "NEIGHBOR", "ADDRESS", cli.Wide("ASN"), cli.Wide("LOCAL ASN"), "NODE", "STATE", "BFD", "SINCE", cli.Wide("FLAPS"), "ANNOUNCED", "LAST ERROR")
 	for _, n := range v.Config.Neighbors {
-		for _, name := range n.Nodes {
+		names := n.Nodes
+		if len(names) == 0 {
+			names = cli.Map(v.Nodes, func(n nodeSessionsView) string { return n.Node })
+		}
+		for _, name := range names {
 			if v.node != "" && v.node != name {
 				continue
 			}
-			cli.Row(w, append([]any{n.Name, n.Address, n.ASN, n.LocalASN, name}, v.session(n.Name, name)...)...)
+			local := cmp.Or(n.LocalASN, v.settings.Node(name).ASN)
+			s, columns := v.session(n.Name, name, local)
+			cli.Row(w, append([]any{n.Name, cmp.Or(s.Address, n.Where()), asnText(cmp.Or(s.ASN, n.ASN)), asnText(local), name}, columns...)...)
 		}
 	}
 }
 
-// session returns the columns for the session of a node with a neighbor.
-func (v neighborsView) session(neighbor, node string) []any {
+// asnText returns an ASN as in a document.
+func asnText(asn uint32) string {
+	switch asn {
+	case 0:
+		return ""
+	case config.ExternalASN:
+		return "external"
+	}
+	return fmt.Sprint(asn)
+}
+
+// session returns the session of a node with a neighbor, if it has one, and the columns for it.
+func (v neighborsView) session(neighbor, node string, localASN uint32) (views.Session, []any) {
+	without := func(state, why string) (views.Session, []any) {
+		return views.Session{}, []any{state, "", "", "", "", why}
+	}
 	i := slices.IndexFunc(v.Nodes, func(n nodeSessionsView) bool { return n.Node == node })
 	if i < 0 {
-		return []any{"unknown", "", "", "", "", "the node is not a member of the cluster"}
+		return without("unknown", "the node is not a member of the cluster")
 	}
 	n := v.Nodes[i]
-	if n.Error != "" {
-		return []any{"unknown", "", "", "", "", n.Error}
-	}
 	j := slices.IndexFunc(n.Sessions, func(s views.Session) bool { return s.Neighbor == neighbor })
-	if j < 0 {
-		return []any{"none", "", "", "", "", "the node does not run a configuration with this neighbor yet"}
+	switch {
+	case n.Error != "":
+		return without("unknown", n.Error)
+	case j < 0 && localASN == 0:
+		return without("none", config.NoLocalASN)
+	case j < 0:
+		return without("none", "the node does not run a configuration with this neighbor yet")
 	}
 	s := n.Sessions[j]
-	return []any{s.State, s.BFDState(), cli.Time(s.Since), s.Flaps, cli.List(s.Announced), s.Trouble()}
+	return s, []any{s.State, s.BFDState(), cli.Time(s.Since), s.Flaps, cli.List(s.Announced), s.Trouble()}
 }
 
 // announcementView is the state of one address of a VIP, as one node announces it to one

@@ -1,6 +1,7 @@
 package configcmd
 
 import (
+	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
@@ -92,18 +93,14 @@ func vipTable(w io.Writer, cfg config.Config) {
 func neighborTable(w io.Writer, config config.Config) {
 	cli.Row(w, "NEIGHBOR", "ADDRESS", "ASN", "LOCAL ASN", "NODES")
 	for _, n := range config.Neighbors {
-		cli.Row(w, n.Name, n.Address, n.ASN, n.LocalASN, cli.List(n.Nodes))
+		cli.Row(w, n.Name, n.Where(), asnText(n.ASN), asnText(n.LocalASN), cmp.Or(cli.List(n.Nodes), "all"))
 	}
 }
 
 func nodeTable(w io.Writer, cfg config.Config) {
 	cli.Row(w, "NODE", "ZONE", "WEIGHT", "ASN")
 	for _, n := range cfg.Nodes {
-		var asn any = ""
-		if n.ASN != 0 {
-			asn = n.ASN
-		}
-		cli.Row(w, n.Name, n.Zone, n.EffectiveWeight(), asn)
+		cli.Row(w, n.Name, n.Zone, n.EffectiveWeight(), asnText(n.ASN))
 	}
 }
 
