@@ -244,6 +244,6 @@ func TestAnExternalRouterMayNotHaveTheLocalASN(t *testing.T) {
 	n.ASN, n.LocalASN = 0, n.ASN
 	s := startSpeaker(t)
 	reconcile(t, s, state(n))
-	r.accept()
+	r.acceptOnly().send(r.open)
 	awaitStatus(t, s, "one", "the refusal", says("the router reports AS 65000, but asn is external"))
 }
