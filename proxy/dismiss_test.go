@@ -9,8 +9,8 @@ import (
 )
 
 func TestDismissAsksOnlyTheClientsOfItsListenersToLeave(t *testing.T) {
-	config := oneListener(HTTP, backend.Server{Name: "a", Weight: 1, Address: webServer(t, named("a"))})
-	p := start(t, config)
+	p := start(t, oneListener(HTTP, backend.Server{Name: "a", Weight: 1, Address: webServer(t, named("a"))}))
+	config := p.state.config
 	client := &http.Client{Transport: &http.Transport{}}
 	defer client.CloseIdleConnections()
 	closes := func(when string, want bool) {
@@ -20,8 +20,8 @@ func TestDismissAsksOnlyTheClientsOfItsListenersToLeave(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer res.Body.Close()
-		if _, err := io.Copy(io.Discard, res.Body); err != nil || res.Close != want {
-			t.Errorf("%s: the response closes the connection: %v, error %v", when, res.Close, err)
+		if _, err := io.Copy(io.Discard, res.Body); err != nil || res.StatusCode != http.StatusOK || res.Close != want {
+			t.Errorf("%s: status %d, closes the connection: %v, error %v", when, res.StatusCode, res.Close, err)
 		}
 	}
 	p.Dismiss(t.Context(), map[string]bool{"other": true})

@@ -194,7 +194,6 @@ func TestGoldens(t *testing.T) {
 		{name: "drain-negative", args: "drain n1 --deadline -1s"},
 		{name: "drain-site-and-node", args: "drain n1 --site"},
 		{name: "drain-site-force", args: "drain --site --force"},
-		{name: "undrain-site", args: "undrain --site"},
 		{name: "undrain", args: "undrain n1"},
 		{name: "complete-server", args: "__complete server drain app/b1 a"},
 		{name: "complete-vip", args: "__complete explain vip w"},

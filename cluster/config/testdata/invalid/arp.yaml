@@ -8,6 +8,7 @@ vips:
     med: 0
     as_path_prepend: 1
     local_preference: 1
+    site: standby
   - name: bgp
     addresses: [198.51.100.2]
     arp: {}
