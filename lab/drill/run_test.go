@@ -245,7 +245,7 @@ func TestFind(t *testing.T) {
 		}
 	}
 	for _, s := range Scenarios() {
-		if (s.Segment.Story == "") != (s.Sites || slices.Contains([]string{"bgp-reset", "bfd-cut", "router-restart"}, s.Name)) || strings.Contains(s.Segment.Story, "router") || s.Segment.Story != "" && !strings.Contains(s.Segment.Story+s.Story, "Judged: ") {
+		if (s.Segment.Story == "") != (s.Sites || slices.Contains([]string{"bgp-reset", "bfd-cut", "router-restart", "uplink-loss", "leaf-loss"}, s.Name)) || strings.Contains(s.Segment.Story, "router") || s.Segment.Story != "" && !strings.Contains(s.Segment.Story+s.Story, "Judged: ") {
 			t.Errorf("%s, without a router: %q", s.Name, s.Segment.Story)
 		}
 	}
