@@ -148,6 +148,7 @@ func (g *generator) announce(v *config.VIP, neighbors []config.Neighbor) {
 	if len(neighbors) == 0 || v.Mode == config.ModeARP {
 		return
 	}
+	v.Site = rapid.SampledFrom([]config.Site{"", config.SiteActive, config.SiteStandby}).Draw(g.T, "site")
 	b := rapid.SampledFrom(neighbors).Draw(g.T, "announced to")
 	if g.bool("has neighbors") {
 		v.Neighbors = []string{b.Name}
