@@ -156,7 +156,7 @@ func TestAnnouncementsInTheAPIsWords(t *testing.T) {
 	c.VIPs[0].Communities = []string{"65535:0", "65010:1"}
 	c.VIPs[0].LargeCommunities = []string{"4200000001:1:2"}
 	v := &reconcile.View{Config: c, Gates: map[string]announce.Gate{"web": {Open: true}, "dns": {Reasons: []announce.Reason{{Code: announce.ReasonDraining, Message: "m"}}}}}
-	sessions := []bgp.SessionStatus{{Neighbor: "tor1", Established: true, State: "established", Announced: []netip.Prefix{netip.MustParsePrefix("198.51.100.1/32")}}}
+	sessions := []bgp.SessionStatus{{Neighbor: "tor1", Address: netip.MustParseAddr("10.0.1.1"), ASN: 65000, Established: true, State: "established", Announced: []netip.Prefix{netip.MustParsePrefix("198.51.100.1/32")}}}
 	described, all := describeRouting(v, nodefile.Config{Name: "n1", Addresses: nodetest.Addrs("10.0.1.2")}, sessions, false)
 	got := &pharosv1.NodeRoutingResponse{Sessions: described, Announcements: slices.Collect(all)}
 	want := &pharosv1.NodeRoutingResponse{

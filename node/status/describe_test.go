@@ -27,7 +27,7 @@ func TestDescribeNamesTheSessionsThatCarryAVIP(t *testing.T) {
 		"b": {Reasons: []announce.Reason{{Code: announce.ReasonDraining, Message: "m", Since: now}}},
 	}}
 	sessions := []bgp.SessionStatus{
-		{Neighbor: "tor", Established: true, State: "established", Since: now, Announced: []netip.Prefix{netip.MustParsePrefix("198.51.100.1/32")}},
+		{Neighbor: "tor", Address: netip.MustParseAddr("10.0.1.1"), ASN: 65000, Established: true, State: "established", Since: now, Announced: []netip.Prefix{netip.MustParsePrefix("198.51.100.1/32")}},
 		{Neighbor: "down", State: "active", Announced: []netip.Prefix{netip.MustParsePrefix("198.51.100.1/32")}},
 	}
 	got := describe(v, proxy.Status{Connections: 4, InFlight: 2}, sessions)
