@@ -155,7 +155,7 @@ kubernetes:
     mode: arp
     default_class: true
     targets: pods
-steering: {enabled: false, port: 7500}
+steering: {enabled: true, port: 7500}
 history: {versions: 500, age: 720h}
 access_log:
   format: json
