@@ -14,7 +14,7 @@ import (
 // "apply" removes what a document lacks. So it must refuse each example that is only a part of one, and must accept it once
 // it is merged into the document of install.md.
 func TestTheManualsExamplesAreSafeToPaste(t *testing.T) {
-	keys := []string{"vips", "neighbors", "listeners", "pools", "certificates", "registry", "steering", "history", "access_log", "tracing", "owners", "kubernetes"}
+	keys := []string{"vips", "neighbors", "nodes", "listeners", "pools", "certificates", "registry", "steering", "history", "access_log", "tracing", "owners", "kubernetes"}
 	certificate, key := filepath.Join(t.TempDir(), "certificate"), filepath.Join(t.TempDir(), "key")
 	if said, err := exec.Command("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=manual",
 		"-out", certificate, "-keyout", key).CombinedOutput(); err != nil {
