@@ -29,10 +29,10 @@ type Neighbor struct {
 	HoldTime time.Duration `json:"hold_time" default:"3s" filled:"true" range:"3s..65535s" whole:"true"` // the BGP hold time (RFC 4271 4.2), in whole seconds: the session fails if no message arrives for this long
 	// ConnectRetry is the longest wait before a lost session is retried, in whole seconds.
 	ConnectRetry time.Duration `json:"connect_retry" default:"1s" filled:"true" range:"1s..3600s" whole:"true"`
-	// Communities are the BGP communities of all routes to this neighbor, in the same format as those of a VIP. An UPDATE
+	// Communities are the BGP communities of all VIPs' routes to this neighbor, in the same format as those of a VIP. An UPDATE
 	// has 4096 bytes for all its attributes (RFC 4271 4), which limits their number.
 	Communities      []string `json:"communities" format:"community" max:"64" empty:"ok"`
-	LargeCommunities []string `json:"large_communities" format:"large_community" max:"64" empty:"ok"` // the large BGP communities of all routes to this neighbor, in the same format as those of a VIP
+	LargeCommunities []string `json:"large_communities" format:"large_community" max:"64" empty:"ok"` // the large BGP communities of all VIPs' routes to this neighbor, in the same format as those of a VIP
 	MED              *uint32  `json:"med" range:"0..4294967295"`                                      // the multi-exit discriminator of the routes, of which the lowest wins; default: none is sent
 	// ASPathPrepend is how many extra times local_asn is prepended to the AS path. It works only with eBGP.
 	ASPathPrepend int `json:"as_path_prepend" range:"0..16"`

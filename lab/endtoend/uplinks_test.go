@@ -113,7 +113,7 @@ func TestTwoUplinks(t *testing.T) {
 		r.does("n1", "pharos apply -f none.yaml --wait")
 		r.sees("n2", "pharos status", "keeps the previous settings of neighbor uplink1, uplink2")
 		r.does("n1", "pharos apply -f cluster.yaml --wait")
-		r.leave("n1", "pharos apply -f none.yaml --confirm 10s")
+		r.leave("n1", "pharos apply -f none.yaml --confirm 5s")
 		r.sees("leaf2", `[ -z "$(ip route show 10.0.0.11)" ]`)
 		whole()
 	})

@@ -89,6 +89,9 @@ func Start(c config.Config, self nodefile.Config) (*Bootstrap, error) {
 	if len(own) == 0 {
 		return nil, err
 	}
+	if !slices.ContainsFunc(neighbors, func(n config.Neighbor) bool { return n.LocalASN != 0 }) {
+		return nil, fmt.Errorf("announce the address %s of %s: %s", own[0], self.Name, config.NoLocalASN)
+	}
 	p := newPeering(neighbors, self, own, interfaces)
 	b := &Bootstrap{speaker: bgp.New(bgp.Config{Logger: slog.New(slog.DiscardHandler)}), address: own[0]}
 	ctx, cancel := context.WithCancel(context.Background())
