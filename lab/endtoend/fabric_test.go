@@ -12,6 +12,7 @@ var ofFabric = []drillRow{
 	{name: "node-kill", args: "--node n3", gap: "1s", steered: true, core: true},
 	{name: "drain", args: "--node n1 --vip 2001:db8:100::1", steered: true, core: true},
 	{name: "router-restart", refused: "run leaf-loss instead"},
+	{name: "bfd-cut", refused: "run silent-loss instead"},
 	{name: "uplink-loss", gap: "1s", core: true},
 	{name: "leaf-loss", args: "--hold 500ms", gap: "1s", core: true},
 }
@@ -26,6 +27,10 @@ func TestFabric(t *testing.T) {
 	}
 	s := bringUp(t, "fabric", flags...)
 	s.runsDrills(t, ofFabric)
+	// Copies of FRR's static routes would displace them, and be gone after the next fault.
+	if routes := s.must("leaf2", "ip", "route", "show", "proto", "196"); strings.Count(routes, "\n") != 3 {
+		t.Errorf("after leaf-loss, FRR's routes to the three backends are:\n%s", routes)
+	}
 }
 
 // awaitWholeFabric waits until "lab status" shows all paths of both VIPs, by the names of their machines.

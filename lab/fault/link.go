@@ -59,7 +59,15 @@ func (l *Link) remember(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		// With FRR installed, ip also prints "proto static" for the routes of its staticd. A copy would displace them.
+		ofFRR, err := l.ask(ctx, family, "-o", "route", "show", "table", "all", "proto", "196")
+		if err != nil {
+			return err
+		}
 		for line := range strings.Lines(routes) {
+			if slices.Contains(slices.Collect(strings.Lines(ofFRR)), strings.Replace(line, " proto static", "", 1)) {
+				continue
+			}
 			// The kernel and routing daemons add their own routes again by themselves.
 			byHand := !strings.Contains(line, " proto ") || strings.Contains(line, " proto static") || strings.Contains(line, " proto dhcp")
 			if !byHand || !onlyThrough(l.Device, line) {

@@ -38,10 +38,12 @@ func (l *Lab) Fault(kind drill.Kind, node string, from ...string) (fault.Injecto
 		if l.lab.NodeDir(l.router) != l.lab.HostDir(l.router) {
 			return nil, fmt.Errorf("%w: %s: %s runs in a container, whose daemons cannot be restarted: use a lab with --driver netns", drill.ErrNoFault, kind, l.router)
 		}
-		if p := l.portTo(l.nodes[0]); p.Interface != "" && !p.Numbered {
+		if l.unnumbered(l.nodes[0]) {
 			return nil, fmt.Errorf("%w: %s: %s forwards nothing without its daemons, but the hosts' static default routes would keep using it: run leaf-loss instead", drill.ErrNoFault, kind, l.router)
 		}
 		return l.routerStop(), nil
+	case kind == drill.BFDLoss && l.unnumbered(node):
+		return nil, fmt.Errorf("%w: %s: the routers would withdraw the address of %s too, so it could not serve anything: run silent-loss instead", drill.ErrNoFault, kind, node)
 	case kind == drill.Rogue:
 		return nil, fmt.Errorf("%w: %s: %s announces the VIP by BGP, and this fault needs a VIP in mode arp", drill.ErrNoFault, kind, l.Name())
 	case kind == drill.SessionReset && slices.Contains(l.nodes, node):
@@ -211,8 +213,8 @@ func (l *Lab) sessionReset(node string) fault.Injector {
 			argv = append(argv, "-c", "clear bgp "+a.String())
 		}
 	}
-	if p := l.portTo(node); p.Interface != "" && !p.Numbered {
-		argv = []string{"vtysh", "-c", "clear bgp " + p.Interface}
+	if l.unnumbered(node) {
+		argv = []string{"vtysh", "-c", "clear bgp " + l.portTo(node).Interface}
 	}
 	return &fault.Command{
 		InjectWith: func(ctx context.Context) *exec.Cmd { return l.Sender(ctx, argv...) },
@@ -240,8 +242,8 @@ func (l *Lab) Detection(ctx context.Context, node string) (time.Duration, error)
 	for _, a := range l.addresses(node) {
 		addresses = append(addresses, a.String())
 	}
-	if p := l.portTo(node); p.Interface != "" && !p.Numbered {
-		addresses = []string{p.Interface}
+	if l.unnumbered(node) {
+		addresses = []string{l.portTo(node).Interface}
 	}
 	return detectionOf(out, addresses)
 }

@@ -41,6 +41,12 @@ func (l *Lab) portTo(node string) topo.Port {
 	return topo.Port{}
 }
 
+// unnumbered reports whether the first router has a link without an address to a node.
+func (l *Lab) unnumbered(node string) bool {
+	p := l.portTo(node)
+	return p.Interface != "" && !p.Numbered
+}
+
 // secondPath returns an error unless each node has a link to the first router, and one to the last leaf.
 func (l *Lab) secondPath(kind drill.Kind) error {
 	last := l.LastLeaf()
