@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math"
 	"net"
 	"net/netip"
 	"runtime"
@@ -438,4 +439,14 @@ func (l gobgpLogger) write(level slog.Level, msg string, f gobgplog.Fields) {
 		attrs = append(attrs, slog.Any(k, f[k]))
 	}
 	l.log.LogAttrs(ctx, level, "gobgp", attrs...)
+}
+
+// linkBandwidth returns the Link Bandwidth Extended Community (RFC 10005): a two-octet ASN, and bytes per second
+// as a float. It is the transitive form, for which an FRR leaf tells its spines the sum of its nodes' bandwidths.
+func linkBandwidth(asn uint32, bitsPerSecond uint64) *api.TwoOctetAsSpecificExtended {
+	const subType, asTrans = 0x04, 23456
+	if asn > math.MaxUint16 {
+		asn = asTrans // RFC 6793 9
+	}
+	return &api.TwoOctetAsSpecificExtended{IsTransitive: true, SubType: subType, Asn: asn, LocalAdmin: math.Float32bits(float32(bitsPerSecond) / 8)}
 }

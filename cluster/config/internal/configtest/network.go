@@ -102,7 +102,7 @@ func (g *generator) weigh(c *config.Config) {
 	}
 	for _, v := range c.VIPs {
 		if name := "node-of-" + v.Name[:1]; v.Mode == config.ModeBGP && c.Node(name).Weight == 0 && g.bool("has a weight") {
-			c.Nodes = append(c.Nodes, config.Node{Name: name, Weight: rapid.IntRange(1, 100).Draw(g.T, "weight")})
+			c.Nodes = append(c.Nodes, config.Node{Name: name, Zone: rapid.SampledFrom([]string{"", "east"}).Draw(g.T, "zone"), Weight: rapid.IntRange(1, 100).Draw(g.T, "weight")})
 		}
 	}
 }
@@ -205,6 +205,7 @@ func (g *generator) neighbor(name string, address netip.Addr) config.Neighbor {
 	if g.bool("has med") {
 		b.MED = new(rapid.Uint32().Draw(g.T, "med"))
 	}
+	b.AnnounceNode = g.maybeBool("announce_node")
 	if g.bool("has bfd") {
 		b.BFD = &config.BFD{
 			Interval:   time.Duration(rapid.IntRange(10, 10000).Draw(g.T, "interval")) * time.Millisecond,
