@@ -12,11 +12,15 @@ import (
 	"github.com/pharos-lb/pharos/bgp/discover"
 )
 
+// The node's end of a bareLink has this MAC address, from which this link-local address is derived.
+const bareMAC, bareLocal = "02:00:00:00:00:22", "fe80::ff:fe00:22"
+
 // bareLink starts a machine whose link, r1 for the index 1, has only link-local addresses: the given one at the
-// router, and fe80::2 at the node.
+// router, and fe80::2 at the node. Like those from NetworkManager, that one is not derived from the MAC address.
 func bareLink(t *testing.T, index int, dir, address string) *router {
 	t.Helper()
 	r, link := startMachine(t, index, dir), fmt.Sprint("r", index)
+	run(t, "ip", "link", "set", link, "address", bareMAC)
 	run(t, "ip", "addr", "flush", "dev", link)
 	run(t, "ip", "addr", "add", "fe80::2/64", "dev", link, "nodad")
 	r.run("sh", "-c", "ip addr flush dev eth0 && ip addr add "+address+"/64 dev eth0 nodad && echo 1 >/proc/sys/net/ipv6/conf/all/forwarding")
@@ -53,13 +57,16 @@ func discovered(index int, target discover.Target) Neighbor {
 	return n
 }
 
-// awaitForwarding waits until the router's kernel sends both VIPs to a link-local address.
-func (r *router) awaitForwarding(to string) {
+// awaitForwarding waits until the router's kernel sends both VIPs to the node.
+func (r *router) awaitForwarding() {
 	r.t.Helper()
+	// For IPv4, FRR uses 169.254.0.1, with a static ARP entry for the node.
+	eventually(r.t, "the router has the node's MAC address", func() bool {
+		return strings.Contains(r.run("ip", "neigh", "show", "169.254.0.1"), bareMAC)
+	})
 	eventually(r.t, "the router has both routes", func() bool {
-		// For IPv4, FRR may use 169.254.0.1, with a static ARP entry for the node.
-		routes := strings.ReplaceAll(r.run("sh", "-c", "ip route show "+vip4+"; ip -6 route show "+vip6), "169.254.0.1", to)
-		return strings.Count(routes, to+" dev eth0") == 2
+		routes := strings.ReplaceAll(r.run("sh", "-c", "ip route show "+vip4+"; ip -6 route show "+vip6), "169.254.0.1", bareLocal)
+		return strings.Count(routes, bareLocal+" dev eth0") == 2
 	})
 }
 
@@ -86,7 +93,7 @@ func TestTwoUnnumberedRoutersWithOneAddressSurviveAnUpgrade(t *testing.T) {
 			if st.Address.String() != fmt.Sprint("fe80::1%r", i+1) || st.ASN != 65000 {
 				t.Errorf("the status has the router %s in AS %d", st.Address, st.ASN)
 			}
-			r.awaitForwarding("fe80::2")
+			r.awaitForwarding()
 		}
 	})
 	if len(sessions) != 2 {
@@ -102,7 +109,7 @@ func TestTwoUnnumberedRoutersWithOneAddressSurviveAnUpgrade(t *testing.T) {
 	both.Neighbors[0].Routes = nil
 	reconcile(t, s, both)
 	eventually(t, "the withdrawal", func() bool { return len(r1.paths("ipv4", vip4))+len(r1.paths("ipv6", vip6)) == 0 })
-	r2.awaitForwarding("fe80::2")
+	r2.awaitForwarding()
 }
 
 func TestAnUnnumberedSessionFollowsItsLink(t *testing.T) {
@@ -130,7 +137,7 @@ func TestAnUnnumberedSessionFollowsItsLink(t *testing.T) {
 	replaced := time.Now()
 	awaitStatus(t, s, "tor1", "the second router", peersWith("fe80::7%r1"))
 	t.Logf("the new router had the routes after %s", time.Since(replaced))
-	r.awaitForwarding("fe80::2")
+	r.awaitForwarding()
 
 	run(t, "ip", "link", "set", "r1", "down")
 	awaitStatus(t, s, "tor1", "the link down", says("interface r1 is down"))
@@ -138,7 +145,7 @@ func TestAnUnnumberedSessionFollowsItsLink(t *testing.T) {
 	r = startUnnumberedFRR(t, 1, "fe80::1", patient)
 	awaitStatus(t, s, "tor1", "the router on the new interface", peersWith("fe80::1%r1"))
 
-	run(t, "sh", "-c", "ip addr flush dev r1 && ip addr add fe80::3/64 dev r1")
+	run(t, "sh", "-c", "ip link set r1 down && ip addr add fe80::3/64 dev r1 && ip link set r1 up")
 	awaitStatus(t, s, "tor1", "duplicate address detection", says("tentative"))
 }
 
@@ -151,7 +158,7 @@ func TestARouterWithoutExtendedNextHopsGetsOnlyIPv6(t *testing.T) {
 	b.write("bird.conf", `router id 10.0.0.1;
 protocol device {}
 protocol radv { interface "eth0" { default lifetime 0; }; }
-protocol bgp node { local as 65000; neighbor fe80::2%eth0 external; passive on; ipv4 { import all; export none; }; ipv6 { import all; export none; }; }
+protocol bgp node { local as 65000; neighbor `+bareLocal+`%eth0 external; passive on; ipv4 { import all; export none; }; ipv6 { import all; export none; }; }
 `)
 	b.start()
 	s := startSpeaker(t)
@@ -224,6 +231,14 @@ func TestASessionFollowsTheDefaultGateway(t *testing.T) {
 	run(t, "ip", "route", "replace", "default", "via", "10.0.1.1")
 	carries(1)
 	run(t, "ip", "route", "replace", "default", "via", "10.0.2.1")
+	carries(2)
+
+	// The kernel still lists a gateway whose link has no carrier.
+	run(t, "sh", "-ec", `ip link add unplugged type veth; ip addr add 10.0.9.2/24 dev unplugged; ip link set unplugged up
+echo 1 >/proc/sys/net/ipv4/conf/unplugged/ignore_routes_with_linkdown
+ip route replace default via 10.0.9.1; ip route add default via 10.0.1.1 metric 100`)
+	carries(1)
+	run(t, "ip", "route", "replace", "default", "nexthop", "via", "10.0.9.1", "nexthop", "via", "10.0.2.1")
 	carries(2)
 
 	run(t, "ip", "route", "replace", "default", "nexthop", "via", "10.0.1.1", "nexthop", "via", "10.0.2.1")

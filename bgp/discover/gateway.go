@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 )
 
 // gateway is one next hop of a default route.
@@ -33,7 +34,10 @@ func (t Target) gateways() (all []gateway, err error) {
 		return nil, fmt.Errorf("list the default routes: %w", err)
 	}
 	for _, r := range routes {
-		for _, hop := range append(r.MultiPath, &netlink.NexthopInfo{LinkIndex: r.LinkIndex, Gw: r.Gw}) {
+		for _, hop := range append(r.MultiPath, &netlink.NexthopInfo{LinkIndex: r.LinkIndex, Gw: r.Gw, Flags: r.Flags}) {
+			if hop.Flags&unix.RTNH_F_DEAD != 0 {
+				continue // Its link is down, and the kernel uses the next gateway.
+			}
 			if a, ok := netip.AddrFromSlice(hop.Gw); ok && (index == 0 || index == hop.LinkIndex) {
 				all = append(all, gateway{OnLink(a, hop.LinkIndex), r.Priority})
 			}

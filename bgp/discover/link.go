@@ -34,7 +34,8 @@ type link struct {
 	local netip.Addr // link-local, without a zone
 }
 
-// lookUp returns the interface with a name, or why it is not ready. Of several link-local addresses, it prefers local.
+// lookUp returns the interface with a name, or why it is not ready. Of several link-local addresses, it prefers the
+// one derived from the MAC address, and then local.
 func lookUp(name string, local netip.Addr) (l link, problem string, err error) {
 	found, err := netlink.LinkByName(name)
 	if _, missing := errors.AsType[netlink.LinkNotFoundError](err); missing {
@@ -53,6 +54,10 @@ func lookUp(name string, local netip.Addr) (l link, problem string, err error) {
 		return l, "", fmt.Errorf("list the addresses of %s: %w", name, err)
 	}
 	problem = "interface " + name + " has no IPv6 link-local address: enable IPv6 on it"
+	derived := derive(string(attrs.HardwareAddr))
+	if i := slices.IndexFunc(addresses, func(a netlink.Addr) bool { return a.IP.Equal(derived.AsSlice()) }); i >= 0 {
+		addresses = addresses[i : i+1]
+	}
 	for _, a := range addresses {
 		switch ip, _ := netip.AddrFromSlice(a.IP); {
 		case !ip.IsLinkLocalUnicast():
@@ -70,6 +75,23 @@ func lookUp(name string, local netip.Addr) (l link, problem string, err error) {
 	return l, problem, nil
 }
 
+// derive returns the link-local address of a MAC address (modified EUI-64, RFC 4291 appendix A). It is invalid for a link without one.
+func derive(mac string) netip.Addr {
+	if len(mac) != 6 {
+		return netip.Addr{}
+	}
+	return netip.AddrFrom16([16]byte{0xfe, 0x80, 8: mac[0] ^ 2, mac[1], mac[2], 0xff, 0xfe, mac[3], mac[4], mac[5]})
+}
+
+// add gives the interface another link-local address. It is as unique as the MAC address, so it skips duplicate address detection.
+func (l link) add(a netip.Addr) error {
+	address := &netlink.Addr{IPNet: &net.IPNet{IP: a.AsSlice(), Mask: net.CIDRMask(64, 128)}, Flags: unix.IFA_F_NODAD}
+	if err := netlink.AddrAdd(&netlink.Device{Index: l.index, Name: l.name}, address); err != nil && !errors.Is(err, unix.EEXIST) {
+		return fmt.Errorf("add the link-local address %s to %s, which needs CAP_NET_ADMIN: %w", a, l.name, err)
+	}
+	return nil
+}
+
 // watchLink follows the router on the interface with a name. changed signals that the interface may have changed.
 func watchLink(ctx context.Context, name string, known Result, changed <-chan struct{}, report func(Result)) error {
 	// The router is remembered while the link is down, because it most likely comes back with it.
@@ -78,6 +100,14 @@ func watchLink(ctx context.Context, name string, known Result, changed <-chan st
 		l, problem, err := lookUp(name, known.Local.WithZone(""))
 		if err != nil {
 			return err
+		}
+		// FRR computes the MAC address of an IPv4 next hop from the link-local address. With any other address, such as
+		// NetworkManager's (RFC 7217), the session is established but all IPv4 packets are lost.
+		if derived := derive(l.mac); derived.IsValid() && l.local != derived {
+			if err := l.add(derived); err != nil {
+				return err
+			}
+			continue
 		}
 		if problem == "" {
 			known.Local = l.local
