@@ -85,3 +85,17 @@ func (e Established) ends(t discover.Target) (r discover.Result) {
 func localOf(conn *net.TCPConn) netip.Addr {
 	return conn.LocalAddr().(*net.TCPAddr).AddrPort().Addr().Unmap().WithZone("")
 }
+
+// reroute tells the kernel whether a discovered router answers, so that the node's own traffic takes another uplink meanwhile.
+func (s *session) reroute(answers bool) {
+	if !s.params.discovers() || s.answers.Swap(answers) == answers {
+		return
+	}
+	tell := discover.Avoid
+	if answers {
+		tell = discover.Restore
+	}
+	if err := tell(s.whereabouts().Router); err != nil {
+		s.log.Warn("could not update the router's neighbor entries", "error", err)
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pharos-lb/pharos/bgp/discover"
@@ -64,6 +65,7 @@ const stopTimeout = time.Second
 // session keeps the session with one neighbor established, and announces routes
 // on it. It has its own goroutine, run, and its own engine.
 type session struct {
+	answers atomic.Bool // BFD was up when the kernel was last told: see reroute
 	params  params
 	engine  *engine
 	ports   *relay.Ports

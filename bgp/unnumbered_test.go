@@ -112,6 +112,29 @@ func TestTwoUnnumberedRoutersWithOneAddressSurviveAnUpgrade(t *testing.T) {
 	r2.awaitForwarding()
 }
 
+func TestTheNodesOwnTrafficAvoidsASilentRouter(t *testing.T) {
+	if ranBesideOthers(t) {
+		return
+	}
+	r := startUnnumberedFRR(t, 1, "fe80::1", " neighbor eth0 bfd")
+	r.run("ip", "addr", "add", "192.0.2.254/24", "dev", "eth0") // A route's next hop need not be the session's address.
+	bareLink(t, 2, t.TempDir(), "fe80::1")
+	run(t, "sh", "-c", "echo 1 >/proc/sys/net/ipv4/fib_multipath_use_neigh && ip route add 203.0.113.0/24 nexthop via 192.0.2.254 dev r1 onlink nexthop via inet6 fe80::1 dev r2")
+	run(t, "ip", "neigh", "add", "192.0.2.254", "dev", "r1", "nud", "stale", "lladdr", strings.Fields(r.run("ip", "-br", "link", "show", "eth0"))[2])
+	used := func() bool {
+		return exec.Command("sh", "-c", "for i in $(seq 32); do echo route get 203.0.113.$i; done | ip -batch - | grep -q 'dev r1'").Run() == nil
+	}
+	s := successor(t, state(watched(discovered(1, discover.Target{Interface: "r1"}), wide)), nil)
+	awaitStatus(t, s, "tor1", "BGP and BFD up", bfdUp)
+	if !used() {
+		t.Fatal("the route does not use the router")
+	}
+	r.run("nft", "add table inet silent; add chain inet silent in { type filter hook input priority 0; policy drop; }")
+	eventually(t, "the route avoids the router", func() bool { return !used() })
+	r.run("nft", "delete table inet silent")
+	eventually(t, "the route uses the router again", used)
+}
+
 func TestAnUnnumberedSessionFollowsItsLink(t *testing.T) {
 	if ranBesideOthers(t) {
 		return

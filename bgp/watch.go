@@ -33,6 +33,7 @@ func (s *Speaker) lost(neighbor string, st bfd.Status) {
 	for _, session := range s.list() {
 		if session.params.name == neighbor && !session.renews(st) {
 			session.cut("BFD: " + st.Reason)
+			session.reroute(false)
 		}
 	}
 }
@@ -85,6 +86,9 @@ func (s *Speaker) watchChanged() {
 	for _, session := range s.list() {
 		if st, ok := s.bfd.Status(session.params.name); ok {
 			session.heardBFD(st)
+			if st.State == bfd.Up {
+				session.reroute(true)
+			}
 		}
 	}
 	s.watchMu.Lock()

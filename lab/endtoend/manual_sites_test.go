@@ -46,7 +46,7 @@ func TestTheManualsSites(t *testing.T) {
 			servedBy(east)
 			r.leave("client", "curl --silent --rate 5/s 'http://198.51.100.1/?[1-300]'")
 			again := r.leave("n1", "pharos drain --site")
-			r.does("n3", "pharos drain n3 && pharos undrain n3")
+			r.sees("n3", "pharos drain n3 && pharos undrain n3", "undrain --site")
 			r.sees("n3", "pharos status", "yes (drained)")
 			again.ends(1, "traffic still arrives")
 

@@ -94,7 +94,7 @@ func carries(sessions []bgp.SessionStatus, neighbor string, a netip.Addr) bool {
 	})
 }
 
-// Warning says why the node does not peer as configured. It is empty if it does, or while a change is still under way.
+// Warning says why the node does not peer as configured. It is empty if it does.
 func (k *Keeper) Warning(now time.Time) string {
 	var names []string
 	for _, n := range k.choice.held {
@@ -103,10 +103,11 @@ func (k *Keeper) Warning(now time.Time) string {
 	kept := fmt.Sprintf("this node keeps the previous settings of neighbor %s, so that its own address stays reachable", strings.Join(names, ", "))
 	switch {
 	case len(names) == 0:
+		return ""
 	case len(announcers(k.choice.wanted)) == 0:
 		return kept + ": the configuration has no neighbor with announce_node for it; if that is intended, roll the change back, and apply it again with --confirm"
 	case now.Sub(k.choice.began) >= patience:
 		return kept + ": no session with the new settings has come up; see \"pharos get neighbors\""
 	}
-	return ""
+	return kept + ": it is still trying the new settings"
 }

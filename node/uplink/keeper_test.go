@@ -105,6 +105,15 @@ func describe(neighbors []config.Neighbor) string {
 	return strings.Join(all, " ")
 }
 
+func TestKeptSettingsAreReportedAtOnce(t *testing.T) {
+	n := newNetwork(nil, 1)
+	n.run(uplinks(1, 1), uplinks(1, 1))
+	n.keeper.Step(uplinks(9, 9), uplinks(9, 9), n.sessions, n.now)
+	if got := n.keeper.Warning(n.now); !strings.Contains(got, "keeps the previous settings of neighbor leaf2") {
+		t.Errorf("the warning is %q", got)
+	}
+}
+
 func TestNoChangeCutsANodeOff(t *testing.T) {
 	renamed, silent := uplinks(1, 1), uplinks(1, 1)
 	for i := range 2 {

@@ -8553,6 +8553,7 @@ func (x *UndrainRequest) GetComment() string {
 
 type UndrainResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	SiteDrained   bool                   `protobuf:"varint,1,opt,name=site_drained,json=siteDrained,proto3" json:"site_drained,omitempty"` // the whole site is drained, which this call does not end
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8585,6 +8586,13 @@ func (x *UndrainResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use UndrainResponse.ProtoReflect.Descriptor instead.
 func (*UndrainResponse) Descriptor() ([]byte, []int) {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{111}
+}
+
+func (x *UndrainResponse) GetSiteDrained() bool {
+	if x != nil {
+		return x.SiteDrained
+	}
+	return false
 }
 
 type DrainSiteRequest struct {
@@ -15800,8 +15808,9 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\aunasked\x18\x03 \x03(\v2\x12.pharos.v1.UnaskedR\aunasked\"Q\n" +
 	"\x0eUndrainRequest\x12%\n" +
 	"\x0eonly_temporary\x18\x01 \x01(\bR\ronlyTemporary\x12\x18\n" +
-	"\acomment\x18\x02 \x01(\tR\acomment\"\x11\n" +
-	"\x0fUndrainResponse\"c\n" +
+	"\acomment\x18\x02 \x01(\tR\acomment\"4\n" +
+	"\x0fUndrainResponse\x12!\n" +
+	"\fsite_drained\x18\x01 \x01(\bR\vsiteDrained\"c\n" +
 	"\x10DrainSiteRequest\x125\n" +
 	"\bdeadline\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\bdeadline\x12\x18\n" +
 	"\acomment\x18\x02 \x01(\tR\acomment\"\x91\x02\n" +

@@ -19,6 +19,8 @@ import (
 )
 
 const (
+	// siteLook is how long a drain waits to see whether the site has any traffic.
+	siteLook = time.Second
 	// siteSilence is how long no traffic must arrive. The nodes ignore new connections in the first second anyway.
 	siteSilence = 3 * time.Second
 	// sitePatience is how long the routers get to choose another site.
@@ -46,10 +48,17 @@ func (s *Service) DrainSite(ctx context.Context, request *pharosv1.DrainSiteRequ
 	}
 	ctx = context.WithoutCancel(ctx) // A drain must not stay half done because its caller has left.
 	start, listeners := time.Now(), c.BGPListeners()
+	// The drain itself may be over between two clients, so look for traffic before it.
+	var traffic arrivals
+	s.awaitServers(ctx, start.Add(siteLook), func(all outage.Statuses, reasons map[string]string) bool {
+		clear(reasons)
+		traffic.count(all, listeners)
+		return traffic.any
+	})
+	start = time.Now()
 	if _, err := s.setSite(ctx, fsm.SiteDrain{Phase: fsm.SiteFinishing, Deadline: deadline}); err != nil {
 		return nil, err
 	}
-	var traffic arrivals
 	s.awaitServers(ctx, start.Add(deadline), func(all outage.Statuses, reasons map[string]string) bool {
 		clear(reasons) // A node that does not answer must not hold up the others.
 		traffic.count(all, listeners)

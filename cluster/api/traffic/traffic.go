@@ -19,6 +19,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/nodestatus"
 	"github.com/pharos-lb/pharos/cluster/api/peers"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
 // Service implements the calls that operate on traffic.
@@ -80,5 +81,5 @@ func (s *Service) Undrain(ctx context.Context, request *pharosv1.UndrainRequest)
 	if err := s.Node.Undrain(ctx, request.GetOnlyTemporary()); err != nil {
 		return nil, apierr.Definite(err)
 	}
-	return &pharosv1.UndrainResponse{}, nil
+	return &pharosv1.UndrainResponse{SiteDrained: s.Cluster.State().SiteDrain.Phase != fsm.SiteServing}, nil
 }

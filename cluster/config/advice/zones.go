@@ -9,7 +9,7 @@ import (
 
 // ineffectiveZones warns of zones that probably do not do what was meant. members is nil if they are not known.
 func ineffectiveZones(c config.Config, members []string) (all []string) {
-	ofNodes := map[string]bool{}
+	ofNodes, ofServers := map[string]bool{}, map[string]bool{}
 	for _, n := range c.Nodes {
 		if n.Zone != "" && (members == nil || slices.Contains(members, n.Name)) {
 			ofNodes[n.Zone] = true
@@ -31,6 +31,12 @@ func ineffectiveZones(c config.Config, members []string) (all []string) {
 				all = append(all, fmt.Sprintf("server %s/%s is in zone %s, which no node has, so it gets no traffic from a node whose own zone is healthy: "+
 					"check the spelling, or remove the server's zone", p.Name, s.Name, s.Zone))
 			}
+			ofServers[s.Zone] = true
+		}
+	}
+	for _, n := range c.Nodes {
+		if len(all) == 0 && len(ofServers) > 0 && ofNodes[n.Zone] && !ofServers[n.Zone] {
+			all = append(all, fmt.Sprintf("node %s is in zone %s, which no server has: check the spelling", n.Name, n.Zone))
 		}
 	}
 	return all

@@ -15,6 +15,7 @@ func TestAdviceAboutZones(t *testing.T) {
 		{"no node has a zone", "", "", "", "no node has one"},
 		{"the node is no member", "{name: n9, zone: east}", "", "", "no node has one"},
 		{"a typo", "{name: n1, zone: eats}", "", "", "server app/a is in zone east, which no node has"},
+		{"a typo at one node", east + ", {name: n2, zone: eats}", "", "", "node n2 is in zone eats"},
 		{"a hash", east, "", "balance: source_hash,", "with balance source_hash, all nodes"},
 		{"one writer", east, "", "balance: active_passive, health_check: {},", "with balance active_passive, all nodes"},
 		{"NAT", east, "dataplane: kernel,", "health_check: {},", ""},
@@ -32,7 +33,7 @@ pools: [{%s name: app, servers: [{name: a, address: "192.0.2.9:80", zone: east}]
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := strings.Join(ineffectiveZones(c, []string{"n1"}), "\n"); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
+			if got := strings.Join(ineffectiveZones(c, []string{"n1", "n2"}), "\n"); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}
 		})

@@ -132,7 +132,8 @@ with the returning clients break.`,
 				return undrainSite(o, cmd, request.GetComment())
 			}
 			return askMember(o, cmd, args[0], 0, func(ctx context.Context, client *client.Client) error {
-				if _, err := client.Undrain(ctx, &request); err != nil {
+				answer, err := client.Undrain(ctx, &request)
+				if err != nil {
 					return err
 				}
 				view := struct {
@@ -144,6 +145,9 @@ with the returning clients break.`,
 						return
 					}
 					fmt.Fprintf(w, "%s is no longer drained. It announces its VIPs as soon as it can serve them: \"pharos explain vip NAME\" shows whether it does.\n", args[0])
+					if answer.GetSiteDrained() {
+						fmt.Fprintln(w, `The whole site is still drained: end that with "pharos undrain --site".`)
+					}
 				})
 			})
 		},

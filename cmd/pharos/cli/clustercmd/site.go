@@ -17,7 +17,7 @@ import (
 
 type siteDrainView struct {
 	Moved      bool            `json:"moved"`      // no traffic arrives any more
-	Idle       bool            `json:"idle"`       // none arrived during the whole drain
+	Idle       bool            `json:"idle"`       // none arrived during the drain, or just before
 	Unfinished int64           `json:"unfinished"` // requests and connections that were still open at the deadline
 	LingerTook string          `json:"linger_took"`
 	Took       string          `json:"took"`
@@ -77,7 +77,7 @@ func (v siteDrainView) text(w io.Writer) {
 	case len(v.Unasked) > 0:
 		views.PrintUnasked(w, v.Unasked)
 	case v.Idle:
-		fmt.Fprintln(w, "No traffic arrives. None arrived during the drain either, so it is not known whether another site serves the VIPs.")
+		fmt.Fprintln(w, "No traffic arrives. None arrived in the second before the drain either, so it is not known whether another site serves the VIPs.")
 	case v.Moved:
 		fmt.Fprintf(w, "No traffic arrives any more. The drain took %s.\n", v.Took)
 	}
