@@ -165,7 +165,7 @@ func TestAnUnnumberedSessionFollowsItsLink(t *testing.T) {
 	run(t, "ip", "link", "set", "r1", "down")
 	awaitStatus(t, s, "tor1", "the link down", says("interface r1 is down"))
 	run(t, "ip", "link", "del", "r1")
-	r = startUnnumberedFRR(t, 1, "fe80::1", patient)
+	startUnnumberedFRR(t, 1, "fe80::1", patient)
 	awaitStatus(t, s, "tor1", "the router on the new interface", peersWith("fe80::1%r1"))
 
 	run(t, "sh", "-c", "ip link set r1 down && ip addr add fe80::3/64 dev r1 && ip link set r1 up")

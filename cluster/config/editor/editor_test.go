@@ -253,6 +253,9 @@ func TestAReplacedElementLosesAnOptionalName(t *testing.T) {
 
 func TestANodesEntryComesAndGoesWithItsKeys(t *testing.T) {
 	c, err := config.Parse("test", []byte(settable))
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, step := range []struct {
 		edit editor.Edit
 		want []config.Node
