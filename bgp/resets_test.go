@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/bgp/bfd"
+	"github.com/pharos-lb/pharos/bgp/discover"
 	"github.com/pharos-lb/pharos/bgp/relay"
 )
 
@@ -57,6 +58,7 @@ func TestEachFieldOfANeighborResetsOnlyWhatItMust(t *testing.T) {
 		{"Neighbor.BFD", false, func() { bystander.BFD = nil }},
 		{"Route.Communities", false, func() { n.Routes[0].Communities = []uint32{65000<<16 | 7} }},
 		{"Route.LargeCommunities", false, func() { n.Routes[0].LargeCommunities = []LargeCommunity{{65000, 1, 2}} }},
+		{"Route.Bandwidth", false, func() { n.Routes[0].Bandwidth = 4e9 }},
 		{"Route.Prepend", false, func() { n.Routes[0].Prepend = 2 }},
 		{"Route.NextHop", false, func() { n.Routes[0].NextHop = netip.MustParseAddr("10.0.1.9") }},
 		{"Route.Prefix", false, func() { n.Routes = append(n.Routes, route("198.51.100.2/32", "10.0.1.2")) }},
@@ -70,6 +72,11 @@ func TestEachFieldOfANeighborResetsOnlyWhatItMust(t *testing.T) {
 		{"Neighbor.ASN", true, func() { n.ASN = 65000 }},
 		{"Neighbor.Port", true, func() { n.Port = bgpPort + 1 }}, // the router does not listen there
 		{"Neighbor.Port", true, func() { n.Port = bgpPort }},
+		{"Neighbor.Discover", true, func() {
+			run(t, "ip", "route", "add", "default", "via", "10.0.1.1")
+			n.Address, n.Source, n.Discover = netip.Addr{}, netip.Addr{}, discover.Target{Gateway: discover.IPv4}
+		}},
+		{"Neighbor.Discover", true, func() { n.Address, n.Discover = netip.MustParseAddr("10.0.1.1"), discover.Target{} }},
 		{"Neighbor.Password", true, func() {
 			n.Password = secret
 			r.run("vtysh", "--vty_socket", r.dir, "-c", "configure", "-c", "router bgp 65000", "-c", "neighbor 10.0.1.2 password "+string(secret))

@@ -100,6 +100,7 @@ var scopedCalls = []scopedCall{
 // clusterCalls are the calls of the service Control that concern the whole cluster, with a request that would work.
 var clusterCalls = map[string]string{
 	"Backup": `{}`, "Explain": `{"vip": "web"}`, "Routing": `{}`, "Drain": `{"force": true}`, "Undrain": `{}`,
+	"DrainSite": `{}`, "UndrainSite": `{}`,
 	"ListDenied": `{}`, "Deny": `{"clients": ["192.0.2.7"]}`, "Allow": `{"clients": ["192.0.2.7"]}`, "GetRegistry": `{}`, "AcceptRemoval": `{"pool": "shop-pool"}`,
 	"CreateToken": `{}`, "RemoveMember": `{"name": "n2"}`, "ListOperators": `{}`, "RevokeOperator": `{"name": "ann", "force": true}`, "Rotate": `{"secret": "gossip-key"}`,
 	"ListAPITokens": `{}`, "CreateAPIToken": `{"role": "view", "owner": "shop"}`, "RevokeAPIToken": `{"name": "ci"}`,

@@ -48,7 +48,8 @@ func TestServersOfPools(t *testing.T) {
 func TestEveryDrillRunsOnARealCluster(t *testing.T) {
 	for _, s := range drill.Scenarios() {
 		_, crowd := drill.TrafficClients[s.Kind]
-		if crowd || s.Sites || doneByRouter(s.Kind) {
+		labOnly := s.Sites || s.Kind == drill.UplinkDown || s.Kind == drill.LeafDown
+		if crowd || labOnly || doneByRouter(s.Kind) {
 			continue
 		}
 		err := agent.New(t.TempDir()).Check(injection.Break{FaultOrder: injection.FaultOrder{Kind: string(s.Kind)}})
