@@ -21,6 +21,7 @@ import (
 	"github.com/pharos-lb/pharos/node/nodetest"
 	"github.com/pharos-lb/pharos/node/plan"
 	"github.com/pharos-lb/pharos/node/status/otlp"
+	"github.com/pharos-lb/pharos/node/uplink"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/xdp/forward"
 	"github.com/pharos-lb/pharos/proxy/xdp/steer"
@@ -56,10 +57,13 @@ func TestNoFieldIsIgnored(t *testing.T) {
 		grants string
 		// The leader's controller gets the clusters and the VIPs of their Services: see the tests of package kubernetes.
 		clusters string
+		uplinks  int
+		// Package announce turns these into bandwidths and ranks over time, and its tests say how.
+		shares []any
 	}
 	carried := func() outcome {
 		state, err := plan.BGPState(c, self, func(string) bool { return true })
-		o := outcome{proxy: discovery.Locate(plan.ProxyConfig(c), c, nodetest.ManyRecords), names: discovery.QuestionsOf(c), bgp: state, history: c.EffectiveHistory()}
+		o := outcome{proxy: plan.PreferZone(discovery.Locate(plan.ProxyConfig(c), c, nodetest.ManyRecords), c, self.Name), names: discovery.QuestionsOf(c), bgp: state, history: c.EffectiveHistory()}
 		if err != nil {
 			o.bgp = err.Error()
 		}
@@ -69,7 +73,11 @@ func TestNoFieldIsIgnored(t *testing.T) {
 			}
 		}
 		for _, v := range c.VIPs {
-			o.gates = append(o.gates, v.MinHealthy, v.FailOpen == nil || *v.FailOpen, v.WithoutListener)
+			o.gates = append(o.gates, v.MinHealthy, v.FailOpen == nil || *v.FailOpen, v.WithoutListener, v.Site)
+		}
+		o.uplinks, o.shares = len(uplink.Of(c, self.Name)), []any{c.Node(self.Name).Weight}
+		for _, n := range c.Neighbors {
+			o.shares = append(o.shares, n.SlowStart)
 		}
 		if c.Tracing != nil {
 			o.traces = collector(*c.EffectiveTracing(), self.Name, "v1", nodetest.PlainSecrets{})

@@ -142,7 +142,7 @@ func TestATerminalGetsWrappedTextThroughAPager(t *testing.T) {
 	if text := onTerminal(t, "reference"); !strings.HasPrefix(text, "paged\n") || strings.Count(text, "\n") != 2 {
 		t.Errorf("$PAGER: %.200s", text)
 	}
-	if text := onTerminal(t, "--key", "slow_start"); !strings.HasPrefix(text, "pools[].slow_start") {
+	if text := onTerminal(t, "--key", "pools.slow_start"); !strings.HasPrefix(text, "pools[].slow_start") {
 		t.Errorf("what fits needs no pager: %.200s", text)
 	}
 

@@ -11,8 +11,8 @@ import (
 func TestFindKeys(t *testing.T) {
 	keys := NewKeys()
 	for query, want := range map[string]string{
-		"slow_start":                       "pools[].slow_start",
-		"Slow-Start:":                      "pools[].slow_start",
+		"slow_start":                       "neighbors[].slow_start pools[].slow_start",
+		"Slow-Start:":                      "neighbors[].slow_start pools[].slow_start",
 		"pools.slow_start":                 "pools[].slow_start",
 		"pools.app.slow_start":             "pools[].slow_start",
 		"pools[2].slow_start":              "pools[].slow_start",
