@@ -56,7 +56,8 @@ func TestTheManualsRouters(t *testing.T) {
 			r.installs()
 			if tt.neighbors != "" {
 				document := r.document("neighbors:")
-				r.put("cluster.yaml", neighborsKey.ReplaceAllLiteralString(document, yamlBlock.FindStringSubmatch(tt.neighbors)[1]))
+				example := yamlBlock.FindStringSubmatch(tt.neighbors)[1] // Its listener is that of Install.
+				r.put("cluster.yaml", neighborsKey.ReplaceAllLiteralString(document, example[strings.Index(example, "neighbors:"):]))
 				r.enter("n1", "pharos apply -f")
 			}
 			s.spreads("tor1")

@@ -20,8 +20,10 @@ var (
 	neighbors = regexp.MustCompile(`(?m)^neighbors:`)
 )
 
-// IsWhole reports whether an example is a whole document, which is the case if it has BGP neighbors.
-func IsWhole(example string) bool { return neighbors.MatchString(example) }
+// IsWhole reports whether an example is a whole document, which is the case if it has VIPs and BGP neighbors.
+func IsWhole(example string) bool {
+	return neighbors.MatchString(example) && strings.Contains(example, "vips:")
+}
 
 // Merge adds to an example the VIPs and neighbors of install.md, and those of its pools that the example uses. What the
 // example defines under the same name wins. A whole document stays as it is.
@@ -80,7 +82,7 @@ func installDocument(t testing.TB) string {
 			continue
 		}
 		for _, block := range yamlBlock.FindAllStringSubmatch(string(page), -1) {
-			if IsWhole(block[1]) && strings.Contains(block[1], "vips:") {
+			if IsWhole(block[1]) {
 				return block[1]
 			}
 		}
