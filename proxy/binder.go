@@ -3,6 +3,7 @@ package proxy
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"net/netip"
 	"syscall"
@@ -29,6 +30,21 @@ func keyOf(l Listener, i int) bindKey {
 		return bindKey{udp: l.Protocol == UDP, address: a}
 	}
 	return bindKey{l.Protocol == UDP, l.Addresses[i], l.Name, i}
+}
+
+// socketsOf yields the sockets that a listener needs, with their protocols.
+func socketsOf(l *Listener) iter.Seq2[bindKey, Protocol] {
+	return func(yield func(bindKey, Protocol) bool) {
+		for i := range l.Addresses {
+			key := keyOf(*l, i)
+			if !yield(key, l.Protocol) {
+				return
+			}
+			if key.udp = true; l.HTTP3 && !yield(key, overQUIC) {
+				return
+			}
+		}
+	}
 }
 
 // binding is a listening socket with its acceptor and the listener that owns it.
@@ -66,7 +82,7 @@ type binder struct {
 func (bd *binder) prepare(config Config, old *state) (map[bindKey]*binding, error) {
 	next := make(map[bindKey]*binding)
 	var bound []*listener.Socket
-	fail := func(l Listener, i int, err error) error {
+	fail := func(l Listener, failed bindKey, err error) error {
 		for key, b := range next {
 			if b != old.bindings[key] {
 				b.accept.Stop()
@@ -75,7 +91,7 @@ func (bd *binder) prepare(config Config, old *state) (map[bindKey]*binding, erro
 		for _, s := range bound {
 			_ = s.Close()
 		}
-		return &BindError{Listener: l.Name, Address: l.Addresses[i], Err: err}
+		return &BindError{Listener: l.Name, Address: failed.address, Err: err}
 	}
 	before := make(map[string]*Listener, len(old.config.Listeners))
 	for i := range old.config.Listeners {
@@ -87,27 +103,30 @@ func (bd *binder) prepare(config Config, old *state) (map[bindKey]*binding, erro
 			owner = listener.New(l.Name, &frontend.Frontend{})
 			owner.Clients, owner.Denied = bd.clients, bd.denied
 		}
-		for i := range l.Addresses {
-			key := keyOf(l, i)
+		for key, protocol := range socketsOf(&l) {
 			was := old.bindings[key]
-			if was != nil && was.owner == owner && was.protocol == l.Protocol {
+			if was != nil && was.owner == owner && was.protocol == protocol {
 				next[key] = was
 				continue
 			}
-			b := &binding{owner: owner, protocol: l.Protocol}
+			b := &binding{owner: owner, protocol: protocol}
 			if was != nil {
 				b.socket = was.socket
 			} else {
-				s, err := bd.bind(&l, i)
+				at := key
+				if protocol == overQUIC { // The kernel may have chosen the port for TCP.
+					at.address = next[bindKey{false, key.address, key.listener, key.index}].socket.Address()
+				}
+				s, err := bd.bind(at)
 				if err != nil {
-					return nil, fail(l, i, err)
+					return nil, fail(l, key, err)
 				}
 				bound = append(bound, s)
 				b.socket = s
 			}
 			accept, err := bd.dispatcher.newAcceptor(b)
 			if err != nil {
-				return nil, fail(l, i, err)
+				return nil, fail(l, key, err)
 			}
 			b.accept = accept
 			next[key] = b
@@ -119,20 +138,23 @@ func (bd *binder) prepare(config Config, old *state) (map[bindKey]*binding, erro
 // bind opens the socket of a listener's address, or uses the inherited one. If
 // flows of a removed UDP listener still use a socket at the address, bind uses that
 // socket.
-func (bd *binder) bind(l *Listener, i int) (*listener.Socket, error) {
-	address := l.Addresses[i]
-	if s := bd.inherited[keyOf(*l, i)]; s != nil {
+func (bd *binder) bind(key bindKey) (*listener.Socket, error) {
+	address := key.address
+	if s := bd.inherited[key]; s != nil {
 		fd, err := s.Dup() // the original stays until Apply has succeeded
 		if err != nil {
 			return nil, err
 		}
-		return adoptSocket(transportOf(l.Protocol == UDP), address, fd)
+		return adoptSocket(transportOf(key.udp), address, fd)
 	}
-	if l.Protocol != UDP {
+	if !key.udp {
 		return listener.Bind(address)
 	}
 	if address.Port() != 0 {
 		if fd, ok := bd.dispatcher.forwarders.udp.Dup(address); ok {
+			return listener.AdoptUDP(address, fd)
+		}
+		if fd, ok := bd.dispatcher.forwarders.quic.Dup(address); ok {
 			return listener.AdoptUDP(address, fd)
 		}
 	}
@@ -165,7 +187,7 @@ func (bd *binder) switchOver(old, next map[bindKey]*binding) {
 // already established are still served.
 func (bd *binder) closeBinding(b *binding) {
 	b.accept.Stop()
-	for b.protocol != UDP {
+	for b.protocol != UDP && b.protocol != overQUIC {
 		fd, ok := b.socket.AcceptQueued()
 		if !ok {
 			break

@@ -60,6 +60,9 @@ const (
 	HTTPS Protocol = "https"
 )
 
+// overQUIC is the protocol of the UDP sockets of a listener with HTTP3.
+const overQUIC Protocol = "http3"
+
 // web reports whether the protocol is HTTP, with or without TLS.
 func (p Protocol) web() bool { return p == HTTP || p == HTTPS }
 
@@ -104,6 +107,8 @@ type Listener struct {
 	// requests that match no route, before they go to Pool. HTTP and HTTPS only.
 	Steps, Unrouted []step.Step
 	HTTP            frontend.HTTP // HTTP and HTTPS only. The proxy sets Secure and Paths
+	// HTTP3 also serves HTTP/3, on the UDP ports of Addresses. HTTPS only.
+	HTTP3 bool
 	// Challenged makes the listener answer Challenges.HTTP, before any other step sees the request. HTTP
 	// only.
 	Challenged bool

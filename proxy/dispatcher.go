@@ -21,6 +21,9 @@ func (d *dispatcher) newAcceptor(b *binding) (acceptor, error) {
 	if err != nil {
 		return nil, err
 	}
+	if b.protocol == overQUIC {
+		return d.forwarders.quic.Acceptor(fd, b.socket.Address(), b.owner)
+	}
 	if b.protocol == UDP {
 		a, err := d.forwarders.udp.Acceptor(fd, b.socket.Address(), b.owner)
 		if err != nil {

@@ -13,14 +13,16 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7"
 	"github.com/pharos-lb/pharos/proxy/loop/choice"
 	"github.com/pharos-lb/pharos/proxy/pool"
+	"github.com/pharos-lb/pharos/proxy/quicnet"
 )
 
 // forwarders carry the traffic of all listeners.
 type forwarders struct {
-	started chan struct{} // closed when Run has set the next three fields
+	started chan struct{} // closed when Run has set the next four fields
 	http    *l7.Server
 	tcp     *l4.Forwarder // uses the event loops of http
 	udp     *l4.Datagrams
+	quic    *quicnet.Server // passes its connections to http
 
 	// undecided counts the clients that have not shown yet which listener they are for. See protocolMux.
 	undecided atomic.Int64

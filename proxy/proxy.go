@@ -20,6 +20,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/observe/tally"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/pool"
+	"github.com/pharos-lb/pharos/proxy/quicnet"
 	"github.com/pharos-lb/pharos/proxy/reload"
 	"github.com/pharos-lb/pharos/proxy/tls"
 	"github.com/pharos-lb/pharos/proxy/tls/pairs"
@@ -168,6 +169,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 	p.forwarders.tcp = l4.New(p.log, p.opts.AccessLog, http.Loops())
 	p.forwarders.udp = l4.NewDatagrams(p.log, p.opts.AccessLog, l4.DefaultFlows)
 	p.forwarders.udp.Probes = &p.probes.udp
+	p.forwarders.quic = quicnet.New(p.log, http.AdoptQUIC)
 	p.probes.watch(http.Loops())
 	stopLoops, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -210,6 +212,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 	cutNowDone()
 	p.forwarders.finish(cutNow, p.state.drain.since, 0)
 	p.forwarders.tcp.Close()
+	p.forwarders.quic.Close()
 	cancel()
 	if err = <-loops; err != nil {
 		err = fmt.Errorf("proxy event loop: %w", err)

@@ -68,6 +68,7 @@ type Listener struct {
 	// RedirectHTTPS redirects requests that match no route from HTTP to HTTPS. It is used instead of `pool`.
 	RedirectHTTPS *RedirectHTTPS `json:"redirect_https" for:"http"`
 	HTTP2         *bool          `json:"http2" default:"true" for:"http https"` // accepts HTTP/2: by ALPN on https, and by prior knowledge (h2c, RFC 9113 3.3) on http
+	HTTP3         bool           `json:"http3" for:"https"`                     // also serves HTTP/3 (QUIC) on the same port by UDP, and offers it in the `Alt-Svc` header
 	// TrustedSources are the trusted proxies in front of this one, such as a CDN, which report the real client IP, scheme,
 	// host and port. Their X-Forwarded-*, Forwarded and X-Real-IP headers are trusted and passed to the servers; of
 	// X-Forwarded-Proto and -Host, only the last value. Redirects, auth.forward, FastCGI, uwsgi and variables use the

@@ -22,6 +22,9 @@ func OpenPorts(c config.Config, served []proxy.Listener) portfilter.Open {
 	for i := range served {
 		for _, a := range served[i].Addresses {
 			add(a.Addr(), served[i].Protocol == proxy.UDP, a.Port())
+			if served[i].HTTP3 {
+				add(a.Addr(), true, a.Port())
+			}
 		}
 	}
 	addresses := make(map[string][]netip.Addr, len(c.VIPs))

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -83,6 +84,7 @@ func proxyListener(l config.Listener, addresses []netip.Addr, line logLine, trac
 	if l.Protocol.HTTP() {
 		steps := pipeline.New(&l, tracing)
 		out.HTTP, out.Steps, out.Unrouted = httpOptions(l), steps.Steps, steps.Unrouted
+		out.HTTP3 = l.HTTP3
 		out.HTTP.Pages, out.HTTP.Identity = steps.Pages, steps.Identity
 		out.HTTP.LogFormat, out.HTTP.Noted = line.format, line.noted
 		out.Pace = l.GreedyClients == config.GreedyClientsPace
@@ -157,6 +159,9 @@ func httpOptions(l config.Listener) frontend.HTTP {
 		Limits:  http1.Limits{Fields: l.Limits.HeaderFields, Line: l.Limits.HeaderLine, Head: l.Limits.HeaderSize, UTF8: l.UTF8Targets},
 		MaxBody: l.Limits.Body, Log: *l.AccessLog, Unreachable: l.UnreachableStatus, KeepID: l.RequestID == config.RequestIDKeep,
 		Header: l.Timeouts.Header, Idle: l.Timeouts.Idle, Exchange: l.Timeouts.Exchange, Tunnel: l.Timeouts.Tunnel,
+	}
+	if l.HTTP3 {
+		h.AltSvc = fmt.Appendf(nil, `h3=":%d"; ma=86400`, l.Port)
 	}
 	if s := l.HSTS; s != nil {
 		h.HSTS = hsts(*s)

@@ -138,6 +138,8 @@ type HTTP struct {
 
 	// HSTS is the value of Strict-Transport-Security (RFC 6797); empty: none.
 	HSTS []byte
+	// AltSvc is the value of Alt-Svc (RFC 7838); empty: none.
+	AltSvc []byte
 	// Pages replace the bodies of the proxy's own answers, by status.
 	Pages map[int]step.Page
 	// FailureHeaders are added to the proxy's own errors; nil: there are none.

@@ -244,6 +244,9 @@ func (a *answer) fieldsOut(res *http1.Response) []http1.Field {
 		if len(h.HSTS) > 0 && !edits.Drops(nameHSTS) {
 			out = append(out, http1.Field{Name: nameHSTS, Value: h.HSTS})
 		}
+		if len(h.AltSvc) > 0 && !edits.Drops(reply.AltSvc) {
+			out = append(out, http1.Field{Name: reply.AltSvc, Value: h.AltSvc})
+		}
 		if h.Via != "" && !edits.Drops(nameVia) {
 			w.viaText = http1.AppendVia(w.viaText[:0], h.Via, res.Minor, res.HTTP2)
 			out = append(out, http1.Field{Name: nameVia, Value: w.viaText})

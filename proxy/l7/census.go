@@ -45,7 +45,7 @@ func countSession(c *census.Census, s *session) {
 		bare.State = census.Opening
 	}
 	if s.m != nil {
-		bare.Protocol = "HTTP/2.0"
+		bare.Protocol = s.m.protocol
 	}
 	shown, busy := bare, false
 	var began time.Duration

@@ -41,7 +41,7 @@ type session struct {
 	slot   accept.Slot
 	local  *netip.AddrPort // caches the exchanges' local address; nil: none has needed it
 
-	m *h2Session  // It is set if the client speaks HTTP/2, and then handles the requests.
+	m *muxSession // It is set if the client speaks HTTP/2 or HTTP/3, and then handles the requests.
 	x *h1Exchange // Between requests, it is w.vacant.
 
 	lingered  int32 // bytes dropped while lingering

@@ -235,12 +235,12 @@ func (x *exchange) shed(status int, why *step.Reason, retryAfter int) {
 	}
 	kept := x.steps.kept()
 	x.release()
-	if begun || why == reason.ServerCancelled && x.request.spoken == "HTTP/2.0" {
+	if begun || why == reason.ServerCancelled && x.request.multiplexed() {
 		x.down.cut(why)
 		return
 	}
 	if x.request.grpc {
-		a := x.w.replies.GRPCFailure(status, why, x.request.spoken == "HTTP/2.0", &at.HTTP)
+		a := x.w.replies.GRPCFailure(status, why, x.request.multiplexed(), &at.HTTP)
 		a.Fields = http1.AppendMissing(append(a.Fields, marks...), fields)
 		x.down.reply(transform.WithKept(a, kept))
 		return

@@ -1,4 +1,4 @@
-// Package l7 proxies HTTP/1.1 and HTTP/2 on event loops. Package loop moves the bytes, and package accept
+// Package l7 proxies HTTP/1.1, HTTP/2 and HTTP/3 on event loops. Package loop moves the bytes, and package accept
 // admits the connections.
 //
 // A client's connection is a [session]. Each request on it, with its response, is an
@@ -60,7 +60,7 @@ func (x *exchange) become(s state) {
 }
 
 // downstream is where an exchange's response goes: an HTTP/1.1 connection, or
-// one stream of an HTTP/2 connection.
+// one stream of an HTTP/2 or HTTP/3 connection.
 type downstream interface {
 	// interim passes an informational response on (RFC 9110 section 15.2).
 	interim(res *http1.Response)

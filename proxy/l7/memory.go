@@ -44,8 +44,8 @@ func (s *session) closeIdleIf(chosen func(since time.Duration) bool) {
 		return
 	}
 	if s.m != nil {
-		s.m.h2.GoAway()
-		s.m.h2.GoAway() // This one names the last stream, so the client may repeat a request that is on its way.
+		s.m.wire.GoAway()
+		s.m.wire.GoAway() // This one names the last stream, so the client may repeat a request that is on its way.
 		s.w.flushStreams()
 	}
 	s.conn.Close()
@@ -94,7 +94,7 @@ func (s *session) buffered() int {
 	if s.m == nil {
 		return n
 	}
-	n += s.m.h2.Buffered()
+	n += s.m.wire.Buffered()
 	for _, t := range s.m.streams {
 		n += cap(t.rest) + cap(t.ahead) + t.x.buffered()
 	}

@@ -11,9 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quic-go/quic-go"
 	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/proxy/budget"
+	"github.com/pharos-lb/pharos/proxy/l7/h3"
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/loop"
 	"github.com/pharos-lb/pharos/proxy/loop/choice"
@@ -34,6 +36,7 @@ type Server struct {
 	workers map[loop.Loop]*worker // read-only after New
 	closes  []walk.Pace           // for a drain or an upgrade; each loop uses the one with its number
 	ending  atomic.Bool
+	adopted atomic.Uint32 // QUIC connections, which the loops take in turn
 }
 
 // Options are the settings of a Server.
@@ -148,6 +151,11 @@ func (s *Server) Adopt(fd int, handler func(loop.Loop, loop.Conn) loop.Handler) 
 	}) {
 		_ = unix.Close(fd)
 	}
+}
+
+// AdoptQUIC serves HTTP/3 on a connection whose handshake is complete.
+func (s *Server) AdoptQUIC(l *listener.Listener, c *quic.Conn) {
+	h3.Adopt(s.loops[s.adopted.Add(1)%uint32(len(s.loops))], c, l.Frontend(), s.Sessions(l, nil))
 }
 
 // Open is the number of client connections.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/l7/accept"
+	"github.com/pharos-lb/pharos/proxy/l7/h3"
 	"github.com/pharos-lb/pharos/proxy/l7/remote"
 	"github.com/pharos-lb/pharos/proxy/l7/reply"
 	"github.com/pharos-lb/pharos/proxy/listener"
@@ -21,6 +22,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/wire/http1"
 	"github.com/pharos-lb/pharos/proxy/wire/http2"
+	"github.com/pharos-lb/pharos/proxy/wire/http3"
 )
 
 // shared is what the workers of one server share.
@@ -56,6 +58,7 @@ type worker struct {
 	tls          *tlsconn.Loop
 	streams      []*stream // to be used again
 	shared2      *http2.Shared
+	codec3       http3.Codec
 	floods       shed.Floods
 	spareEffects []*effects  // to be used again
 	bodies       loop.Spares // These buffers hold the beginnings of large uploads.
@@ -132,6 +135,13 @@ func newWorker(s *shared, l loop.Loop, number int) *worker {
 // begin makes the handler of a connection that has passed all limits.
 func (w *worker) begin(l *listener.Listener, conn loop.Conn, slot accept.Slot) loop.Handler {
 	at := l.Frontend()
+	if q, ok := conn.(*h3.Conn); ok {
+		l.Secured(q.ConnectionState().DidResume)
+		s := w.admit(l, q)
+		s.slot = slot
+		s.beginHTTP3(q)
+		return s
+	}
 	if at.TLS == nil {
 		s := w.admit(l, conn)
 		s.slot = slot

@@ -24,6 +24,7 @@ listeners:
         QDa0TJXG8i4yNkrNpuKViY9JDkOHoDppIHvp5QIhAIN58OUesdPGBr84MD2FOShN
         EkmgV18EpZ5pJV4qelF2
         -----END CERTIFICATE-----
+    http3: true
     hsts: {max_age: 8760h, include_subdomains: true, preload: true}
     http2: false
     trusted_sources: [10.0.0.0/8, 2001:db8::/32]

@@ -32,7 +32,7 @@ var open = map[string]string{
 	"ACMEDNS":     "zone key algorithm secret wait",
 
 	"Listener": `name owner vip port protocol pool server_names connection_routes without_tls first_bytes datagrams tls hsts
-		redirect_https http2 trusted_sources client_address_header request_id forwarded via underscores limits half_close
+		redirect_https http2 http3 trusted_sources client_address_header request_id forwarded via underscores limits half_close
 		wait_for_body add_content_length greedy_clients utf8_targets others accept_proxy direct_clients allow deny client_limit
 		accept_rates timeouts access_log auth compress waf error_pages failure_headers unreachable_status path_normalization
 		route_order routes`,

@@ -119,17 +119,20 @@ func (e *encoder) requestLine(dst []byte, req *Request) []byte {
 // fields appends all fields except hop-by-hop fields.
 func (e *encoder) fields(dst []byte, fields []http1.Field, withoutLength bool) []byte {
 	for i := range fields {
-		switch f := &fields[i]; f.Kind {
-		case http1.Host, http1.TransferEncoding, http1.Connection, http1.HopByHop, http1.Upgrade, http1.Dropped:
-		case http1.ContentLength:
-			if !withoutLength {
-				dst = e.field(dst, f.Name, f.Value)
-			}
-		default:
+		if f := &fields[i]; Sends(f.Kind, withoutLength) {
 			dst = e.field(dst, f.Name, f.Value)
 		}
 	}
 	return dst
+}
+
+// Sends reports whether HTTP/2 and HTTP/3 carry fields of a kind.
+func Sends(kind http1.Kind, withoutLength bool) bool {
+	switch kind {
+	case http1.Host, http1.TransferEncoding, http1.Connection, http1.HopByHop, http1.Upgrade, http1.Dropped:
+		return false
+	}
+	return kind != http1.ContentLength || !withoutLength
 }
 
 // field appends one field. It converts the name to lower case.

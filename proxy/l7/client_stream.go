@@ -1,8 +1,6 @@
 package l7
 
 import (
-	"net/netip"
-
 	"github.com/pharos-lb/pharos/proxy/l7/reason"
 	"github.com/pharos-lb/pharos/proxy/loop"
 	"github.com/pharos-lb/pharos/proxy/step"
@@ -10,151 +8,22 @@ import (
 	"github.com/pharos-lb/pharos/proxy/wire/http2"
 )
 
-// h2Session is an HTTP/2 client connection. It gets the received bytes from its session, and handles the streams.
-type h2Session struct {
-	w       *worker
-	s       *session
-	h2      *http2.ServerConn
-	streams []*stream // the streams that have an exchange
-	leaving bool      // GOAWAY was sent
+// wireStream is an [http2.Stream], or its counterpart in HTTP/3.
+type wireStream interface {
+	WriteInformational(status int, fields []http1.Field)
+	WriteHeaders(status int, fields []http1.Field, end bool)
+	WriteData(b []byte, end bool) int
+	WriteTrailers(fields []http1.Field)
+	Flush()
+	Consume(n int)
+	Reset(code http2.Code)
+	Detach()
 }
 
-// beginHTTP2 switches the session to HTTP/2, beginning with the connection's first byte.
-func (s *session) beginHTTP2() {
-	config := http2.ServerConfig(s.l.Frontend().HTTP.Limits)
-	config.Strikes = s.w.floods.Count(s.peer().Addr(), s.w.loop.Now())
-	m := &h2Session{w: s.w, s: s}
-	m.h2 = http2.NewServerConn(s.w.shared2, s.conn, &config, m)
-	s.m = m
-	s.phase = awaitHead
-	s.w.loop.Arm(&s.timer, s.l.Frontend().HTTP.Header)
-}
-
-// preface reports whether b begins like the HTTP/2 preface, and whether b is long enough to be sure.
-func preface(b []byte) (is, sure bool) {
-	n := min(len(b), len(http2.Preface))
-	return string(b[:n]) == http2.Preface[:n], n == len(http2.Preface) || string(b[:n]) != http2.Preface[:n]
-}
-
-// feed processes bytes from the client.
-func (m *h2Session) feed(b []byte) {
-	m.w.depth++
-	err := m.h2.Feed(b, m.w.loop.Now())
-	m.w.depth--
-	m.after(err)
-}
-
-// after runs when input has been processed. It closes the connection or starts the idle timer, if needed.
-func (m *h2Session) after(err *http2.Error) {
-	s := m.s
-	switch {
-	case s.gone:
-	case err != nil:
-		// A trusted proxy carries many clients, so its connection is not closed because of one bad client.
-		if (err == http2.ErrResets || err == http2.ErrProvoked) && !s.l.Frontend().HTTP.Trusts(s.peer().Addr()) {
-			m.w.floods.Add(s.peer().Addr(), m.w.loop.Now())
-		}
-		if err.Code == http2.EnhanceYourCalm {
-			s.lingered = maxLinger - floodLinger
-		}
-		s.linger() // the GOAWAY is on its way
-	case s.phase == lingering:
-	case m.h2.Finished():
-		s.linger() // after a close, frames that are still on their way would make the kernel reset the connection
-	case len(m.streams) == 0 && !s.timer.Armed():
-		m.w.loop.Arm(&s.timer, s.l.Frontend().HTTP.Idle)
-	}
-}
-
-func (m *h2Session) drained() {
-	m.w.depth++
-	m.after(m.h2.Drained(m.w.loop.Now()))
-	for i := len(m.streams) - 1; i >= 0; i-- {
-		if i < len(m.streams) && m.s.conn.Pending() == 0 {
-			m.streams[i].resumed()
-		}
-	}
-	m.w.depth--
-	m.w.flushStreams()
-}
-
-// sendAway sends GOAWAY, so that the client takes its next requests elsewhere. If again is true, it repeats the
-// GOAWAY for a client that has not answered.
-func (m *h2Session) sendAway(again bool) {
-	if !m.leaving || again {
-		m.leaving = true
-		m.h2.GoAway()
-		m.w.flushStreams()
-	}
-	m.after(nil)
-}
-
-// close ends all streams, since the connection has ended or will.
-func (m *h2Session) close() {
-	for len(m.streams) > 0 {
-		t := m.streams[len(m.streams)-1]
-		t.x.cancel()
-		t.forget()
-	}
-	m.h2.Closed()
-}
-
-// Refused implements [http2.ServerHandler].
-func (m *h2Session) Refused(err *http2.Error) {
-	m.w.refused(m.s.l, m.s.peer(), err.Status, err.Reason, "HTTP/2.0")
-}
-
-// Request implements [http2.ServerHandler].
-func (m *h2Session) Request(hs *http2.Stream, req *http2.Request, end bool) {
-	m.w.loop.Disarm(&m.s.timer)
-	t := m.w.takeStream()
-	t.m, t.hs, t.index = m, hs, len(m.streams)
-	hs.User = t
-	m.streams = append(m.streams, t)
-	t.isHead = string(req.Method) == "HEAD"
-	t.whole = end
-	t.x.w, t.x.l, t.x.down, t.x.peer = m.w, m.s.l, t, m.s.peer()
-	t.x.front, t.x.local, t.x.port = m.s.conn, netip.AddrPort{}, m.s.slot.Port
-	r := &m.w.request
-	r.Make(req.Method, req.Path, req.Authority, req.Fields, req.ContentLength, end, req.Continue)
-	t.x.begin(r)
-}
-
-// Data implements [http2.Handler].
-func (m *h2Session) Data(hs *http2.Stream, b []byte, end bool) {
-	if t, ok := hs.User.(*stream); ok && t.hs == hs {
-		t.receive(b, end, nil)
-		return
-	}
-	hs.Consume(len(b)) // the request has already been answered
-}
-
-// Trailers implements [http2.Handler].
-func (m *h2Session) Trailers(hs *http2.Stream, fields []http1.Field) {
-	if t, ok := hs.User.(*stream); ok && t.hs == hs {
-		t.receive(nil, true, fields)
-	}
-}
-
-// Reset implements [http2.Handler].
-func (m *h2Session) Reset(hs *http2.Stream, _ http2.Reset) {
-	if t, ok := hs.User.(*stream); ok && t.hs == hs {
-		t.x.cancel()
-		t.forget()
-	}
-}
-
-// Writable implements [http2.Handler].
-func (m *h2Session) Writable(hs *http2.Stream) {
-	if t, ok := hs.User.(*stream); ok && t.hs == hs {
-		t.writable()
-	}
-}
-
-// stream is one request of an HTTP/2 client and its response: a downstream.
+// stream is one request of an HTTP/2 or HTTP/3 client and its response: a downstream.
 type stream struct {
-	m     *h2Session
-	hs    *http2.Stream
+	m     *muxSession
+	hs    wireStream
 	index int // in m.streams
 	x     exchange
 
@@ -199,7 +68,7 @@ func (t *stream) forget() {
 	m.streams[t.index].index = t.index
 	m.streams[end] = nil
 	m.streams = m.streams[:end]
-	t.hs.User = nil
+	t.hs.Detach()
 	t.x.watchdog.disarm()
 	t.x.reclaim()
 	t.x.front = nil
@@ -332,6 +201,7 @@ func (t *stream) flush() {
 		t.push(held, t.last)
 	}
 	t.finish()
+	t.hs.Flush()
 	t.flushOutside()
 }
 
@@ -374,13 +244,13 @@ func (t *stream) resumed() {
 	}
 }
 
-// switched and endTunnel implement downstream: HTTP/2 has no Upgrade.
+// switched and endTunnel implement downstream: these protocols have no Upgrade.
 func (t *stream) switched(*http1.Response) {}
 func (t *stream) direct() loop.Conn        { return nil }
 func (t *stream) endTunnel()               {}
 
 // protocol implements downstream.
-func (t *stream) protocol() string { return "HTTP/2.0" }
+func (t *stream) protocol() string { return t.m.protocol }
 
 // pending implements downstream.
 func (t *stream) pending() int { return len(t.rest) + t.m.s.conn.Pending() }

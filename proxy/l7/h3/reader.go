@@ -1,0 +1,124 @@
+package h3
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// readSize is the most that a stream reads ahead of its receiver, apart from its flow control window.
+const readSize = 32 << 10
+
+var readBuffers = sync.Pool{New: func() any { return new([readSize]byte) }}
+
+// reader passes the bytes of a stream to the loop, one read at a time. Its goroutine and the loop take turns with the fields.
+type reader struct {
+	buffer *[readSize]byte
+	n      int
+	err    error
+	more   chan bool // the loop wants the next read; false: no more. It is nil without a goroutine.
+}
+
+// acceptRequests accepts the streams of requests. Most have arrived completely, and need no goroutine of their own.
+func (c *Conn) acceptRequests() {
+	var complete atomic.Int64 // the ID of a stream whose end has arrived, plus 1
+	for {
+		q, err := c.quic.AcceptStream(context.Background())
+		if err != nil {
+			return
+		}
+		s, mark := &Stream{conn: c, quic: q}, int64(q.StreamID())+1
+		q.SetReceiveFinalSizeCallback(func(int64) { complete.Store(mark) })
+		if complete.Load() == mark {
+			_ = q.SetReadDeadline(time.Now().Add(time.Millisecond)) // An earlier packet may be lost.
+			s.read()
+			if errors.Is(s.reader.err, os.ErrDeadlineExceeded) {
+				s.reader.err = nil
+			}
+		}
+		if s.reader.err == nil {
+			s.reader.more = make(chan bool, 1)
+			go s.readOn()
+		}
+		// The loop sees the streams in the order of their IDs, which GOAWAY relies on.
+		c.loop.Post(s.begin)
+	}
+}
+
+func (s *Stream) read() {
+	r := &s.reader
+	r.buffer = readBuffers.Get().(*[readSize]byte)
+	r.n, r.err = s.quic.Read(r.buffer[:])
+}
+
+// readOn reads whenever the loop asks for it.
+func (s *Stream) readOn() {
+	var first [1]byte
+	for gone := s.conn.quic.Context().Done(); ; {
+		select {
+		case more := <-s.reader.more:
+			if !more {
+				return
+			}
+		case <-gone:
+			return
+		}
+		_ = s.quic.SetReadDeadline(time.Time{})
+		_, _ = s.quic.Peek(first[:]) // A silent stream holds no buffer. Read has the same error.
+		s.read()
+		last := s.reader.err != nil
+		if !s.conn.loop.Post(s.received) || last {
+			return
+		}
+	}
+}
+
+func (s *Stream) begin() {
+	s.open()
+	s.received()
+}
+
+// received processes a read.
+func (s *Stream) received() {
+	r := &s.reader
+	s.in.asked = false
+	buffer, n, err := r.buffer, r.n, r.err
+	r.buffer, r.n = nil, 0
+	if buffer != nil {
+		defer readBuffers.Put(buffer)
+	}
+	switch {
+	case s.in.ended:
+	case err != nil && err != io.EOF:
+		s.broken()
+	case buffer != nil:
+		s.parse(buffer[:n], err == io.EOF)
+	}
+	if s.in.phase == awaitHead && !s.in.ended && !s.late.Armed() {
+		s.late.Fire = func() { s.refuse(errLate) }
+		s.conn.loop.Arm(&s.late, s.conn.header)
+	}
+	s.Consume(0)
+}
+
+// Consume says that the receiver has passed on n bytes. The stream is read again when that holds for all.
+func (s *Stream) Consume(n int) {
+	in := &s.in
+	if in.owed -= n; !in.asked && !in.parsing && !in.ended && in.owed <= 0 {
+		in.asked = true
+		s.reader.more <- true
+	}
+}
+
+// endInput ends the request's direction.
+func (s *Stream) endInput() {
+	s.in.ended, s.in.section = true, nil
+	s.conn.loop.Disarm(&s.late)
+	if s.reader.more != nil {
+		close(s.reader.more)
+	}
+}
