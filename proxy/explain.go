@@ -26,7 +26,7 @@ func (p *Proxy) Explain(q explain.Request) (explain.Result, error) {
 	at := explain.Snapshot{Node: p.opts.Node, Pools: served.pools}
 	for i := range served.config.Listeners {
 		l := &served.config.Listeners[i]
-		one := explain.Listener{Name: l.Name, Protocol: string(l.Protocol), State: served.listeners[l.Name], ForHTTP: l.Others.HTTP}
+		one := explain.Listener{Name: l.Name, Protocol: string(l.Protocol), HTTP3: l.HTTP3, State: served.listeners[l.Name], ForHTTP: l.Others.HTTP}
 		one.Addresses, one.Accepting = served.addresses(l)
 		one.ForTLS = func(name string) string { return takersOfTLS(l, func(taker string) string { return taker }).Find(name) }
 		for _, n := range l.Others.ALPN {

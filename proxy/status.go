@@ -40,6 +40,7 @@ type DatagramStatus struct {
 type ListenerStatus struct {
 	Name        string
 	Protocol    Protocol
+	HTTP3       bool
 	Addresses   []netip.AddrPort
 	Accepting   bool   // bound, and accepting
 	Connections int    // open now
@@ -80,6 +81,7 @@ func (p *Proxy) status(servers bool) Status {
 		ls := ListenerStatus{
 			Name:        l.Name,
 			Protocol:    l.Protocol,
+			HTTP3:       l.HTTP3,
 			Connections: int(r.Open.Load()),
 			Accepted:    r.Accepted.Load(),
 			Requests:    r.Requests.Load(),

@@ -3,6 +3,7 @@ package proxy
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/proxy/policy"
@@ -90,10 +91,13 @@ func (c Config) Validate() error {
 		if len(l.Addresses) == 0 {
 			f.Add(fmt.Sprintf("listeners[%d].addresses", i), "is empty: nothing to listen on")
 		}
-		for j, a := range l.Addresses {
-			key := keyOf(l, j)
+		if l.HTTP3 && l.Protocol != HTTPS {
+			f.Add(fmt.Sprintf("listeners[%d].http3", i), "needs the protocol https")
+			continue
+		}
+		for key := range socketsOf(&l) {
 			if other, taken := bound[key]; taken {
-				f.Add(fmt.Sprintf("listeners[%d].addresses[%d]", i, j), "%v is used by listener %q already: give one of them another port", a, other)
+				f.Add(fmt.Sprintf("listeners[%d].addresses[%d]", i, slices.Index(l.Addresses, key.address)), "%v is used by listener %q already: give one of them another port", key.address, other)
 				break // the VIP's other addresses have the same conflict
 			}
 			bound[key] = l.Name

@@ -128,6 +128,11 @@ func (c relations) others() {
 				c.Add(path+"."+by.key, "is %s, which has dataplane kernel: the user-space proxy handles the clients of this port", diag.Quote(to.Name))
 			case !slices.Equal(to.AcceptProxy, l.AcceptProxy):
 				c.Add(path+"."+by.key, "is %s, which has a different accept_proxy: both listeners read the same header, so give them the same value", diag.Quote(to.Name))
+			case to.servesQUIC() && to.VIP != l.VIP:
+				c.Add(path+"."+by.key, "is %s, which has http3 and another VIP, so its Alt-Svc header would name a wrong port: remove http3 there, or use one VIP", diag.Quote(to.Name))
+			case to.servesQUIC() && l.Port < 1024 && to.Port >= 1024:
+				c.Add(path+"."+by.key, "is %s, which has http3 on port %d, but browsers do not follow Alt-Svc from port %d to a port above 1023: "+
+					"remove http3 there, or swap the ports and move others to that listener", diag.Quote(to.Name), to.Port, l.Port)
 			}
 		}
 	}

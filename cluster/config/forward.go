@@ -110,7 +110,10 @@ func (c relations) allPorts(i int) {
 	}
 	for j, other := range c.cfg.Listeners {
 		switch {
-		case other.VIP != l.VIP || (other.Protocol == ProtocolUDP) != (l.Protocol == ProtocolUDP):
+		case other.VIP != l.VIP || !other.Uses(l.Protocol == ProtocolUDP):
+		case other.servesQUIC() && l.Protocol == ProtocolUDP:
+			c.Add(path, "would take the HTTP/3 packets of listener %s: remove http3 there, or give it another VIP", diag.Quote(other.Name))
+			return
 		case other.Dataplane != DataplaneKernel:
 			c.Add(path, "would take the packets of listener %s: give that listener dataplane kernel, or another VIP", diag.Quote(other.Name))
 			return

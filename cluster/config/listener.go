@@ -33,7 +33,7 @@ func (p Protocol) known() bool {
 }
 
 // Listener is a frontend: it accepts connections on one port of a VIP, on each of its addresses. Two listeners cannot
-// share a port of a VIP, unless exactly one of them is udp.
+// share a port of a VIP, unless exactly one of them is udp and the other has no http3.
 type Listener struct {
 	Name string `json:"name" required:"true" format:"name"` // the listener's name in commands, logs and metrics
 	// Owner is the owner of the listener, as `pharos get` shows it. Documents leave it out: `apply --owner` sets it.
@@ -68,7 +68,9 @@ type Listener struct {
 	// RedirectHTTPS redirects requests that match no route from HTTP to HTTPS. It is used instead of `pool`.
 	RedirectHTTPS *RedirectHTTPS `json:"redirect_https" for:"http"`
 	HTTP2         *bool          `json:"http2" default:"true" for:"http https"` // accepts HTTP/2: by ALPN on https, and by prior knowledge (h2c, RFC 9113 3.3) on http
-	HTTP3         bool           `json:"http3" for:"https"`                     // also serves HTTP/3 (QUIC) on the same port by UDP, and offers it in the `Alt-Svc` header
+	// HTTP3 also serves HTTP/3 (QUIC) on the same port number over UDP, and advertises it in the `Alt-Svc` header. QUIC
+	// always uses TLS 1.3, and has no PROXY protocol.
+	HTTP3 bool `json:"http3" for:"https"`
 	// TrustedSources are the trusted proxies in front of this one, such as a CDN, which report the real client IP, scheme,
 	// host and port. Their X-Forwarded-*, Forwarded and X-Real-IP headers are trusted and passed to the servers; of
 	// X-Forwarded-Proto and -Host, only the last value. Redirects, auth.forward, FastCGI, uwsgi and variables use the
@@ -407,6 +409,13 @@ func (l Listener) check(c *Checker, path string) {
 	if l.DirectClients == DirectClientsRefuse && l.Protocol != ProtocolUDP && !c.Has(path, "accept_proxy", l) && !c.Has(path, "trusted_sources", l) {
 		c.Add(path+".direct_clients", "is refuse, so nobody could connect: list the proxies in front in accept_proxy or, with HTTP, in trusted_sources")
 	}
+	switch {
+	case !l.servesQUIC():
+	case l.DirectClients == DirectClientsRefuse && len(l.AcceptProxy) > 0:
+		c.Add(path+".http3", "cannot be used with accept_proxy and direct_clients: refuse, since QUIC has no PROXY protocol: remove it, or serve direct clients")
+	case l.Others != nil && l.Others.TLS != "":
+		c.Add(path+".http3", "cannot be used with others.tls, which passes this port's TLS clients to another listener: remove it, or pass on only some names with others.server_names")
+	}
 	if l.ClientLimit != nil {
 		l.ClientLimit.check(c, path+".client_limit", l.Protocol, l.Bans())
 	}
@@ -440,19 +449,51 @@ func (c relations) ports() {
 		if !known || l.Port == 0 || !l.Protocol.known() || !c.Sure(path+".port") {
 			continue
 		}
-		s := socket{l.VIP, l.Port, l.Protocol == ProtocolUDP}
-		if first, taken := users[s]; !taken {
-			users[s] = l
-		} else if addresses := c.cfg.VIPs[vip].Addresses; len(addresses) > 0 {
-			user := diag.Quote(first.Name)
-			if first.Owner != l.Owner {
-				user += " of " + OwnerName(first.Owner) + ", so " + OwnerName(l.Owner) + " cannot have it"
-			} else {
-				user += " already"
+		for _, udp := range [2]bool{false, true} {
+			if !l.Uses(udp) {
+				continue
 			}
-			c.Add(path+".port", "%s is used by listener %s: give one of them another port", netip.AddrPortFrom(addresses[0], l.Port), user)
+			s := socket{l.VIP, l.Port, udp}
+			if first, taken := users[s]; !taken {
+				users[s] = l
+			} else if addresses := c.cfg.VIPs[vip].Addresses; len(addresses) > 0 {
+				c.portTaken(path, l, first, netip.AddrPortFrom(addresses[0], l.Port), udp)
+				break
+			}
 		}
 	}
+}
+
+// portTaken reports that the listener at a path needs a port of an earlier one.
+func (c relations) portTaken(path string, l, first *Listener, at netip.AddrPort, udp bool) {
+	user := diag.Quote(first.Name)
+	if first.Owner != l.Owner {
+		user += " of " + OwnerName(first.Owner) + ", so " + OwnerName(l.Owner) + " cannot have it"
+	} else {
+		user += " already"
+	}
+	switch {
+	case udp && l.servesQUIC():
+		c.Add(path+".http3", "needs UDP port %s, which is used by listener %s: remove http3, or give one of them another port", at, user)
+	case udp && first.servesQUIC():
+		c.Add(path+".port", "UDP port %s is used for HTTP/3 by listener %s: remove http3 there, or give one of them another port", at, user)
+	default:
+		c.Add(path+".port", "%s is used by listener %s: give one of them another port", at, user)
+	}
+}
+
+// servesQUIC is false if http3 is set with another protocol than https, which is an error of its own.
+func (l *Listener) servesQUIC() bool { return l.HTTP3 && l.Protocol == ProtocolHTTPS }
+
+// Uses reports whether the listener uses its port with UDP or, if udp is false, with TCP. With HTTP/3, it uses both.
+func (l *Listener) Uses(udp bool) bool { return udp == (l.Protocol == ProtocolUDP) || l.servesQUIC() }
+
+// Label returns the protocol as tables show it.
+func (p Protocol) Label(http3 bool) string {
+	if http3 {
+		return string(p) + "+h3"
+	}
+	return string(p)
 }
 
 // Bans reports whether a route of the listener has a ban.

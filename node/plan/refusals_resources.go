@@ -94,7 +94,7 @@ func portTaken(c config.Config, l config.Listener, known []nodefile.Config) stri
 		return slices.ContainsFunc(VIPOf(c, l.VIP).Addresses, func(b netip.Addr) bool { return ipv4 == b.Is4() })
 	}
 	datagrams := l.Protocol == config.ProtocolUDP
-	watched := datagrams && slices.Contains(bfd.Ports(), l.Port)
+	watched := l.Uses(true) && slices.Contains(bfd.Ports(), l.Port)
 	for i := range c.Neighbors {
 		n := &c.Neighbors[i]
 		switch {

@@ -90,6 +90,7 @@ pools: [{name: app, servers: [{name: s, address: "10.0.0.9:80"}]}]
 		{"more servers than the kernel has room for", kernel(9, 500), "514:73: listeners[8].dataplane: is kernel, but the kernel has no room for it after the earlier listeners: servers of all these addresses together: there are 4500, and the kernel program has room for 4096. Use"},
 		{"more VIPs than can be steered", manyVIPs.String(), "4098:28: vips[4096].addresses: the VIPs have more than 4096 addresses, for which steering has no room: use fewer, or turn steering off"},
 		{"a time that BFD would round", router("bfd: {interval: 50.0005ms}", "port: 80, protocol: tcp"), "2:103: neighbors[0].bfd.interval: 50.0005ms is not a whole number of microseconds"},
+		{"HTTP/3 on a port for BFD", router("bfd: {}", "port: 3784, protocol: https, tls: {certificates: [c]}, http3: true") + fmt.Sprintf("certificates: [{name: c, chain: %q, key: %q}]", leaf, key), "3:50: listeners[0].port: is 3784, which the nodes use to receive BFD packets"},
 		{"a port for BFD", router("bfd: {}", "port: 3784, protocol: udp"), `3:50: listeners[0].port: is 3784, which the nodes use to receive BFD packets from neighbor "tor": use another port`},
 		{"a port for routers that connect", router("passive: true", "port: 179, protocol: tcp"), `3:50: listeners[0].port: is 179, on which the nodes listen at all addresses for the passive neighbor "tor": use another port`},
 

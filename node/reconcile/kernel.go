@@ -58,7 +58,7 @@ func (k *kernelPlane) wantedTable(drained, starting bool, now time.Time) (t *for
 	around.Faults = k.faults
 	t = plan.ForwardTable(k.listeners, pools, k.self, around, k.ending)
 	for _, l := range served.Listeners {
-		if l.Protocol == proxy.UDP && l.Accepting {
+		if (l.Protocol == proxy.UDP || l.HTTP3) && l.Accepting {
 			t.ProxiedUDP = append(t.ProxiedUDP, l.Addresses...)
 		}
 	}

@@ -32,7 +32,7 @@ func describe(v *reconcile.View, ps proxy.Status, sessions []bgp.SessionStatus) 
 	}
 	for _, l := range ps.Listeners {
 		out.Listeners = append(out.Listeners, &pharosv1.ListenerStatus{
-			Name: l.Name, Protocol: string(l.Protocol), Addresses: texts(l.Addresses), Accepting: l.Accepting,
+			Name: l.Name, Protocol: string(l.Protocol), Http3: l.HTTP3, Addresses: texts(l.Addresses), Accepting: l.Accepting,
 			Connections: int64(l.Connections), Accepted: l.Accepted, Requests: l.Requests, Failed: l.Failed,
 		})
 	}

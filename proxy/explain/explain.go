@@ -74,6 +74,7 @@ type Listener struct {
 	Name, Protocol string
 	Addresses      []netip.AddrPort // with the ports that are bound
 	Accepting      bool
+	HTTP3          bool
 	State          *listener.Listener
 
 	// These name the listeners that serve some of its clients.
@@ -188,6 +189,9 @@ func (s *Snapshot) explainAt(at port, q Request) Result {
 	}
 	if l.Name != at.Name && explainPort(&e, at.Name, at.State.Frontend(), q.From, isHTTP(l.Protocol)) {
 		return e
+	}
+	if at.HTTP3 && l.Name == at.Name && q.Scheme != "http" {
+		e.Notes = append(e.Notes, fmt.Sprintf("the listener also serves HTTP/3 on UDP port %d, with the same routes", at.at.Port()))
 	}
 	served := l.State.Frontend()
 	peer := netip.AddrPortFrom(q.From, 40000) // The port is a typical ephemeral port of a client.

@@ -3,7 +3,7 @@ import { h, redraw } from "./dom.js";
 import { matches } from "./model.js";
 import { mark } from "./parts.js";
 import { link } from "./place.js";
-import { list, rate } from "./words.js";
+import { list, protocol, rate } from "./words.js";
 
 const most = 10; // things in a column that are shown one by one
 const whole = new Set(); // columns that the user wants to see as a whole
@@ -85,7 +85,7 @@ function vipCard(v) {
   ];
 }
 
-const listenerCard = (l) => [h("b", null, l.name), h("span", { class: "dim" }, l.port ? `${l.protocol}, port ${l.port}` : "shared")];
+const listenerCard = (l) => [h("b", null, l.name), h("span", { class: "dim" }, l.port ? `${protocol(l)}, port ${l.port}` : "shared")];
 
 const squares = 40;
 

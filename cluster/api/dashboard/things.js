@@ -9,7 +9,7 @@ import { long, mark, table, when } from "./parts.js";
 import { link } from "./place.js";
 import { checkRemoval } from "./removal.js";
 import { figuresTable } from "./traffic.js";
-import { many, milliseconds } from "./words.js";
+import { many, milliseconds, protocol } from "./words.js";
 
 const missing = (kind, name) => h("p", null, `There is no ${kind} ${name}.`);
 
@@ -39,7 +39,7 @@ export const vip = {
       })),
       h("h2", null, "Listeners and pools"),
       v.listeners.length === 0 ? h("p", null, "It has no listener.") : table(["Listener", "Port", "Pools"], v.listeners.map((l) => [
-        h("a", { href: link("listener", l.name) }, l.name), `${l.port} ${l.protocol}`, long([...new Set(poolsBehind(l))].map((p) => [h("a", { href: link("pool", p) }, p), " "])),
+        h("a", { href: link("listener", l.name) }, l.name), `${l.port} ${protocol(l)}`, long([...new Set(poolsBehind(l))].map((p) => [h("a", { href: link("pool", p) }, p), " "])),
       ])),
     ];
   },

@@ -49,3 +49,5 @@ export function clock(time, seconds = true) {
   const text = at.toLocaleTimeString("en-GB", seconds ? undefined : { hour: "2-digit", minute: "2-digit" });
   return at.toDateString() === new Date(now()).toDateString() ? text : `${at.toLocaleDateString("en-GB", { day: "numeric", month: "short", year: "numeric" })}, ${text}`;
 }
+
+export const protocol = (listener) => listener.protocol + (listener.http3 ? "+h3" : "");

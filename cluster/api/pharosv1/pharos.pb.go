@@ -3079,7 +3079,7 @@ type LogEntry struct {
 	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
 	Listener      string                 `protobuf:"bytes,4,opt,name=listener,proto3" json:"listener,omitempty"`
 	Client        string                 `protobuf:"bytes,5,opt,name=client,proto3" json:"client,omitempty"`     // the address, with the port if that is known
-	Protocol      string                 `protobuf:"bytes,6,opt,name=protocol,proto3" json:"protocol,omitempty"` // HTTP/1.0, HTTP/1.1, HTTP/2.0, tcp, tls or udp
+	Protocol      string                 `protobuf:"bytes,6,opt,name=protocol,proto3" json:"protocol,omitempty"` // HTTP/1.0, HTTP/1.1, HTTP/2.0, HTTP/3.0, tcp, tls or udp
 	Tls           bool                   `protobuf:"varint,7,opt,name=tls,proto3" json:"tls,omitempty"`
 	User          string                 `protobuf:"bytes,8,opt,name=user,proto3" json:"user,omitempty"`
 	Method        string                 `protobuf:"bytes,9,opt,name=method,proto3" json:"method,omitempty"`
@@ -6101,6 +6101,7 @@ type ListenerStatus struct {
 	Dataplane       string                 `protobuf:"bytes,9,opt,name=dataplane,proto3" json:"dataplane,omitempty"`                                     // the dataplane in use: user, "kernel (nat)" or another mode, or none
 	DataplaneReason string                 `protobuf:"bytes,10,opt,name=dataplane_reason,json=dataplaneReason,proto3" json:"dataplane_reason,omitempty"` // why it is not the kernel where that was asked for, or which servers the kernel cannot reach
 	KernelGivesUp   []string               `protobuf:"bytes,11,rep,name=kernel_gives_up,json=kernelGivesUp,proto3" json:"kernel_gives_up,omitempty"`     // what the listener would lose with dataplane auto; empty: it has that already, or its settings need the process
+	Http3           bool                   `protobuf:"varint,12,opt,name=http3,proto3" json:"http3,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -6210,6 +6211,13 @@ func (x *ListenerStatus) GetKernelGivesUp() []string {
 		return x.KernelGivesUp
 	}
 	return nil
+}
+
+func (x *ListenerStatus) GetHttp3() bool {
+	if x != nil {
+		return x.Http3
+	}
+	return false
 }
 
 type PoolStatus struct {
@@ -11924,7 +11932,7 @@ type Connection struct {
 	ForwardedFor  string                 `protobuf:"bytes,3,opt,name=forwarded_for,json=forwardedFor,proto3" json:"forwarded_for,omitempty"` // the client for which a trusted proxy has sent the request
 	Owner         string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
 	Listener      string                 `protobuf:"bytes,5,opt,name=listener,proto3" json:"listener,omitempty"`
-	Protocol      string                 `protobuf:"bytes,6,opt,name=protocol,proto3" json:"protocol,omitempty"` // HTTP/1.0, HTTP/1.1, HTTP/2.0, websocket, tcp, tls or udp
+	Protocol      string                 `protobuf:"bytes,6,opt,name=protocol,proto3" json:"protocol,omitempty"` // HTTP/1.0, HTTP/1.1, HTTP/2.0, HTTP/3.0, websocket, tcp, tls or udp
 	Tls           bool                   `protobuf:"varint,7,opt,name=tls,proto3" json:"tls,omitempty"`          // the node terminates TLS
 	State         string                 `protobuf:"bytes,8,opt,name=state,proto3" json:"state,omitempty"`       // opening, idle, queued, connecting, waiting, responding, open or closing
 	Age           *durationpb.Duration   `protobuf:"bytes,9,opt,name=age,proto3" json:"age,omitempty"`           // absent if the kernel forwards it
@@ -15615,7 +15623,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1c\n" +
 	"\tneighbors\x18\x03 \x03(\rR\tneighbors\x12\x1c\n" +
 	"\tannounced\x18\x04 \x03(\bR\tannounced\x12\x18\n" +
-	"\areasons\x18\x05 \x03(\rR\areasons\"\xdf\x02\n" +
+	"\areasons\x18\x05 \x03(\rR\areasons\"\xf5\x02\n" +
 	"\x0eListenerStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bprotocol\x18\x02 \x01(\tR\bprotocol\x12\x1c\n" +
@@ -15628,7 +15636,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\tdataplane\x18\t \x01(\tR\tdataplane\x12)\n" +
 	"\x10dataplane_reason\x18\n" +
 	" \x01(\tR\x0fdataplaneReason\x12&\n" +
-	"\x0fkernel_gives_up\x18\v \x03(\tR\rkernelGivesUp\"m\n" +
+	"\x0fkernel_gives_up\x18\v \x03(\tR\rkernelGivesUp\x12\x14\n" +
+	"\x05http3\x18\f \x01(\bR\x05http3\"m\n" +
 	"\n" +
 	"PoolStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +

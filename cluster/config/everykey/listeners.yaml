@@ -43,7 +43,6 @@ listeners:
     route_order: listed
     limits: {header_fields: 50, header_line: 4096, header_size: 8192, body: 1048576}
     accept_proxy: [10.0.0.0/8]
-    direct_clients: refuse
     allow: [192.0.2.0/24, 2001:db8::/32]
     deny: [192.0.2.7/32]
     allow_files: [/etc/pharos/office.txt]
@@ -84,6 +83,8 @@ listeners:
     port: 80
     protocol: http
     redirect_https: {port: 8443, status: 307}
+    trusted_sources: [10.0.0.0/8]
+    direct_clients: refuse
   - name: passthrough
     vip: web
     port: 8443

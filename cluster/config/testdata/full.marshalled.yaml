@@ -232,6 +232,7 @@ listeners:
       ignore_client_errors: [expired, revoked]
     hsts: {max_age: 8760h, include_subdomains: true, preload: true}
     http2: false
+    http3: true
     trusted_sources: ["10.0.0.0/8", "2001:db8::/32"]
     client_address_header: X-Real-IP
     forwarded: true
@@ -244,7 +245,6 @@ listeners:
     greedy_clients: serve
     utf8_targets: true
     accept_proxy: ["10.0.0.0/8"]
-    direct_clients: refuse
     allow: ["192.0.2.0/24", "2001:db8::/32"]
     deny: ["192.0.2.7/32"]
     allow_files: [/etc/pharos/office.txt]
@@ -321,6 +321,8 @@ listeners:
     port: 80
     protocol: http
     redirect_https: {port: 8443, status: 307}
+    trusted_sources: ["10.0.0.0/8"]
+    direct_clients: refuse
   - name: passthrough
     vip: web
     port: 8443

@@ -46,6 +46,9 @@ func (g *generator) listener(name, vip string, port uint16) config.Listener {
 	if len(l.TrustedSources)+len(l.AcceptProxy) == 0 {
 		l.DirectClients = ""
 	}
+	if l.DirectClients == config.DirectClientsRefuse && len(l.AcceptProxy) > 0 {
+		l.HTTP3 = false
+	}
 	for i := range l.AcceptRates {
 		if a := &l.AcceptRates[i]; a.Zone != "" { // Only equal rates of different listeners may share a zone.
 			*a = config.AcceptRate{Zone: fmt.Sprint("zone-", i), Rate: 2.5}
@@ -145,7 +148,7 @@ func repairOthers(c *config.Config) {
 		}
 		var o config.Others
 		for j, to := range c.Listeners {
-			if j == i || to.Dataplane == config.DataplaneKernel || !slices.Equal(to.AcceptProxy, l.AcceptProxy) {
+			if j == i || to.HTTP3 || to.Dataplane == config.DataplaneKernel || !slices.Equal(to.AcceptProxy, l.AcceptProxy) {
 				continue
 			}
 			switch {
@@ -153,7 +156,7 @@ func repairOthers(c *config.Config) {
 				o.HTTP = to.Name
 			case to.Protocol == config.ProtocolTCP && to.TLS == nil:
 				o.TCP = to.Name
-			case to.Protocol != config.ProtocolUDP:
+			case to.Protocol != config.ProtocolUDP && !l.HTTP3:
 				o.TLS = to.Name
 			}
 		}

@@ -141,7 +141,7 @@ func listenerTable(w io.Writer, config config.Config) {
 	row := rowsOf(w, config)
 	row("OWNER", "LISTENER", "VIP", "PORT", "PROTOCOL", "POOL")
 	for _, l := range config.Listeners {
-		row(l.Owner, l.Name, l.VIP, l.Port, l.Protocol, l.Pool)
+		row(l.Owner, l.Name, l.VIP, l.Port, l.Protocol.Label(l.HTTP3), l.Pool)
 	}
 }
 

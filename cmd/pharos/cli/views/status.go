@@ -71,6 +71,7 @@ func (s Session) Trouble() string {
 type Listener struct {
 	Name        string   `json:"name"`
 	Protocol    string   `json:"protocol"`
+	HTTP3       bool     `json:"http3,omitempty"`
 	Addresses   []string `json:"addresses"`
 	Accepting   bool     `json:"accepting"`
 	Connections int64    `json:"connections"`
@@ -165,7 +166,7 @@ func StatusOf(s *pharosv1.StatusResponse) Status {
 
 func listenerOf(l *pharosv1.ListenerStatus) Listener {
 	return Listener{
-		Name: l.GetName(), Protocol: l.GetProtocol(), Addresses: l.GetAddresses(), Accepting: l.GetAccepting(),
+		Name: l.GetName(), Protocol: l.GetProtocol(), HTTP3: l.GetHttp3(), Addresses: l.GetAddresses(), Accepting: l.GetAccepting(),
 		Connections: l.GetConnections(), Accepted: l.GetAccepted(), Requests: l.GetRequests(), Failed: l.GetFailed(),
 		Dataplane: l.GetDataplane(), DataplaneReason: l.GetDataplaneReason(), KernelGivesUp: l.GetKernelGivesUp(),
 	}

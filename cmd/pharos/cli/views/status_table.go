@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/view"
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 )
 
@@ -91,7 +92,7 @@ func (v Status) Table(w io.Writer) {
 	fmt.Fprintln(w)
 	cli.Row(w, "LISTENER", "PROTOCOL", "ADDRESSES", "ACCEPTING", "OPEN", cli.Wide("ACCEPTED"), "REQUESTS", "FAILED", "DATAPLANE")
 	for _, l := range v.Listeners {
-		cli.Row(w, l.Name, l.Protocol, cli.List(l.Addresses), cli.YesNo(l.Accepting), l.Connections, l.Accepted, l.Requests, l.Failed, l.dataplane())
+		cli.Row(w, l.Name, config.Protocol(l.Protocol).Label(l.HTTP3), cli.List(l.Addresses), cli.YesNo(l.Accepting), l.Connections, l.Accepted, l.Requests, l.Failed, l.dataplane())
 	}
 	fmt.Fprintln(w)
 	kernelTable(w, v.Listeners)
