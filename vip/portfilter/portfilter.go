@@ -79,7 +79,7 @@ func (f *Filter) Allow(open Open) {
 	f.update()
 }
 
-// Ignore drops the SYNs for some VIPs, so that clients send them again later. The kernel ends that after the time d, even
+// Ignore drops the SYNs and QUIC Initial packets for some VIPs, so that clients send them again later. The kernel ends that after the time d, even
 // if the process dies. It does nothing while there is no table.
 func (f *Filter) Ignore(vips []netip.Addr, d time.Duration) error {
 	f.mu.Lock()

@@ -227,6 +227,35 @@ func TestIgnoredClientsGetInByRepeatingTheirSYN(t *testing.T) {
 	}
 }
 
+func TestOnlyTheInitialPacketsOfQUICAreIgnored(t *testing.T) {
+	n := newNetwork(t)
+	n.serve("443")
+	n.allow(UDP, 443)
+	const initial, handshake, short = "\xc3\x00\x00\x00\x01", "\xe3\x00\x00\x00\x01", "\x43\x00\x00\x00\x01"
+	for _, s := range sides {
+		var c net.Conn
+		n.asClient(func() { c = must(net.Dial("udp", net.JoinHostPort(s.vip, "443"))) })
+		t.Cleanup(func() { _ = c.Close() })
+		_ = c.SetDeadline(time.Now().Add(patience))
+		expect := func(want string, sent ...string) {
+			for _, datagram := range sent {
+				must(c.Write([]byte(datagram)))
+			}
+			b := make([]byte, 16)
+			if got := string(b[:must(c.Read(b))]); got != want {
+				t.Errorf("%s: the first echo of %q is %q, want %q", s.name, sent, got, want)
+			}
+		}
+		expect(initial, initial)
+		if err := n.filter.Ignore([]netip.Addr{netip.MustParseAddr(s.vip)}, time.Hour); err != nil {
+			t.Fatal(err)
+		}
+		for _, other := range []string{handshake, short, "x"} {
+			expect(other, initial, other)
+		}
+	}
+}
+
 func TestAllPortsOfOneProtocol(t *testing.T) {
 	n := newNetwork(t)
 	n.serve("22")

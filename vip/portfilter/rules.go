@@ -85,7 +85,9 @@ func addRules(c *nftables.Conn, t *nftables.Table, all []*family) {
 		is := meta(expr.MetaKeyNFPROTO, expr.CmpOpEq, f.number)
 		source, destination := header(expr.PayloadBaseNetworkHeader, f.source, f.size), header(expr.PayloadBaseNetworkHeader, f.destination, f.size)
 
-		rule(input, is, tcp, in(f.ignored, destination), meta(expr.MetaKeyIIF, expr.CmpOpNeq, lo...), clause{&expr.Verdict{Kind: expr.VerdictDrop}})
+		ignore := slices.Concat(in(f.ignored, destination), meta(expr.MetaKeyIIF, expr.CmpOpNeq, lo...), clause{&expr.Verdict{Kind: expr.VerdictDrop}})
+		rule(input, is, tcp, ignore)
+		rule(input, is, udp, quicInitial(), ignore)
 		rule(input, is, in(f.ports, destination, protocol, destinationPort), accept)
 		rule(input, is, in(f.vips, destination), clause{&expr.Verdict{Kind: expr.VerdictGoto, Chain: closed.Name}})
 
@@ -151,6 +153,14 @@ func masked(mask, not []byte) clause {
 func opensNothing() clause {
 	const flags, syn, ack = 13, 0x02, 0x10
 	return append(key(header(expr.PayloadBaseTransportHeader, flags, 1)), masked([]byte{syn | ack}, []byte{syn})...)
+}
+
+// quicInitial matches the datagrams that open a connection of QUIC version 1 (RFC 9000 section 17.2.2).
+func quicInitial() clause {
+	const payload, size = 8, 5 // the header form and packet type, and the version
+	return append(key(header(expr.PayloadBaseTransportHeader, payload, size)),
+		&expr.Bitwise{SourceRegister: first, DestRegister: first, Len: size, Mask: []byte{0xb0, 0xff, 0xff, 0xff, 0xff}, Xor: make([]byte, size)},
+		&expr.Cmp{Op: expr.CmpOpEq, Register: first, Data: []byte{0x80, 0, 0, 0, 1}})
 }
 
 // laterFragment matches the IPv6 fragments that have no ports (RFC 8200 section 4.5). They are of no use without the first

@@ -56,7 +56,7 @@ func connect() (*nftables.Conn, error) {
 	return nftables.New(nftables.WithSockOptions(func(socket *netlink.Conn) error { return socket.SetWriteBuffer(mostBytes) }))
 }
 
-// ignore puts addresses into the sets of a table that drop SYNs.
+// ignore puts addresses into the sets of a table that drop SYNs and QUIC Initial packets.
 func ignore(name string, vips []netip.Addr, d time.Duration) error {
 	c, err := connect()
 	if err != nil {
