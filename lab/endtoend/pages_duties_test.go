@@ -39,6 +39,8 @@ var duties = []duty{
 	{"TestTheManualsSites", "sites", ""},
 	{"TestUnequalNodes", "routers", "pharos set nodes."},
 	{"TestUnequalNodes", "routers", "pharos get nodes"},
+	{"TestTheManualsRecipes", "http3", ""},
+	{"TestTheManualsRecipes", "http3", "listeners:"},
 	{"TestTheManualsRecipes", "recipes", ""},
 	{"TestTheManualsRecipes", "recipes", "listeners:"},
 	{"TestTheManualsPipeline", "git", "pharos token create"},

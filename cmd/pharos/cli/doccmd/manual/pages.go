@@ -36,7 +36,7 @@ type Page struct {
 func groups() []struct{ title, topics string } {
 	return []struct{ title, topics string }{
 		{"Getting started", "install concepts labs configuration git owners recipes"},
-		{"Traffic", "http tcp-udp pools access certificates waf forwarding kubernetes postgresql"},
+		{"Traffic", "http http3 tcp-udp pools access certificates waf forwarding kubernetes postgresql"},
 		{"Network", "routers sites arp"},
 		{"Operation", "operations sizing monitoring logs dashboard upgrade upgrade-notes security drills campaign"},
 		{"Migration", "migration migration-import migration-haproxy migration-nginx migration-keepalived"},

@@ -15,6 +15,7 @@ func synonyms() [][]string {
 		{"frontend", "listener"},
 		{"vhost", "virtual host", "route"},
 		{"ssl", "tls"},
+		{"http3", "http/3", "h3", "quic"},
 		{"mtls", "mutual tls", "client certificate"},
 		{"letsencrypt", "let's encrypt", "certbot", "acme"},
 		{"ratelimit", "throttle", "throttling", "rate limit"},
