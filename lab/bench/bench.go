@@ -164,7 +164,7 @@ func (b *box) measure(ctx context.Context, c benchCase) (Outcome, error) {
 	if c.idle > 0 {
 		rounds = min(rounds, idleRounds)
 	}
-	if c.hybrid() && b.o.Peers == "" {
+	if (c.hybrid() || strings.HasPrefix(c.name, goal.HTTP3)) && b.o.Peers == "" {
 		c.only = []string{"pharos"} // The OpenSSL of Debian 12 is too old.
 	}
 	proxies := slices.DeleteFunc(b.o.proxies(), func(p proxy) bool { return !c.fits(p.name) })

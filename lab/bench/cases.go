@@ -115,6 +115,7 @@ func cases() []benchCase {
 		bodyCases(),
 		jwtCases(),
 		streamCases(),
+		http3Cases(),
 		mtlsCases(),
 		serverCases(),
 		logCases(),

@@ -59,7 +59,7 @@ func patient(*box) (s settings) {
 // much memory of the proxy they take.
 func (b *box) hold(ctx context.Context, c benchCase, p *Process) (Sample, error) {
 	n := b.idle(c)
-	open := make([]*net.TCPConn, n)
+	open := make([]io.Closer, n)
 	defer func() {
 		for _, c := range open {
 			if c != nil {
@@ -94,8 +94,11 @@ func (b *box) hold(ctx context.Context, c benchCase, p *Process) (Sample, error)
 }
 
 // established reports whether neither side has closed a connection, even if it has unread data.
-func established(c *net.TCPConn) (is bool) {
-	if raw, err := c.SyscallConn(); err == nil {
+func established(c io.Closer) (is bool) {
+	if q, ok := c.(idleQUIC); ok {
+		return q.Context().Err() == nil
+	}
+	if raw, err := c.(*net.TCPConn).SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) {
 			info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 			is = err == nil && info.State == unix.BPF_TCP_ESTABLISHED
@@ -122,7 +125,7 @@ type idleClient struct {
 const openers = 8
 
 // fill opens a connection for each element of conns. After an error, some elements stay nil.
-func (ic idleClient) fill(ctx context.Context, b *box, conns []*net.TCPConn) error {
+func (ic idleClient) fill(ctx context.Context, b *box, conns []io.Closer) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	var group sync.WaitGroup
@@ -140,7 +143,10 @@ func (ic idleClient) fill(ctx context.Context, b *box, conns []*net.TCPConn) err
 	return context.Cause(ctx)
 }
 
-func (ic idleClient) open(ctx context.Context, b *box) (*net.TCPConn, error) {
+func (ic idleClient) open(ctx context.Context, b *box) (io.Closer, error) {
+	if ic.protocol == "h3" {
+		return b.openIdleQUIC(ctx)
+	}
 	var dialer net.Dialer
 	if ic.stalls {
 		dialer.Control = smallSegments
@@ -169,7 +175,7 @@ func (ic idleClient) open(ctx context.Context, b *box) (*net.TCPConn, error) {
 		_ = raw.Close()
 		return nil, fmt.Errorf("after %.40q: %w", answer[:read], err)
 	}
-	return raw.(*net.TCPConn), nil
+	return raw, nil
 }
 
 // smallSegments gives a socket the segment size of Ethernet. With that of loopback, the kernel would buffer a whole response.

@@ -104,6 +104,7 @@ func alternate(lanes []lane, d time.Duration) ([]Sample, error) {
 			left--
 		case <-time.After(slice):
 			lanes[i].valve.set(false)
+			lanes[i].valve.finish()
 		}
 		samples[i].Took += time.Since(began)
 		time.Sleep(afterSlice)
@@ -129,6 +130,14 @@ type valve struct {
 	mu      sync.Mutex
 	resumed chan struct{} // It is nil while the load runs.
 	process *os.Process   // It is nil if goroutines make the load.
+	// A load holds this during each request if it would keep the proxy busy after the slice.
+	finishing sync.RWMutex
+}
+
+// finish waits for the requests that have to end within their slice.
+func (v *valve) finish() {
+	v.finishing.Lock()
+	defer v.finishing.Unlock()
 }
 
 // set lets the load run, or pauses it.

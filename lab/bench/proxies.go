@@ -263,7 +263,7 @@ func (b *box) pharosConfig(c benchCase) string {
 	fmt.Fprintf(&s, "vips:\n  - {name: bench, addresses: [%s]}\n", b.vip)
 	fmt.Fprintf(&s, "certificates:\n  - {name: bench, chain: %q, key: %q}\nlisteners:\n", b.tls.chain, b.tls.key)
 	fmt.Fprintf(&s, "  - name: http\n    vip: bench\n    port: %d\n    protocol: http\n%s", httpPort, own.listener+pharosRoutes()+own.routes)
-	fmt.Fprintf(&s, "  - name: https\n    vip: bench\n    port: %d\n    protocol: https\n    tls:\n      certificates: [bench]\n%s", httpsPort, own.tls+own.listener+pharosRoutes()+own.routes)
+	fmt.Fprintf(&s, "  - name: https\n    vip: bench\n    port: %d\n    protocol: https\n    tls:\n      certificates: [bench]\n%s", httpsPort, own.tls+own.https+own.listener+pharosRoutes()+own.routes)
 	fmt.Fprintf(&s, "  - {name: grpc, vip: bench, port: %d, protocol: http, pool: g}\n", grpcPort)
 	udp, _ := b.udpListeners(c)
 	s.WriteString(udp + own.listeners)

@@ -18,6 +18,7 @@ type pharosSettings struct {
 	node      string // keys of the node file
 	top       string // top-level keys of the document
 	listener  string // keys of the HTTP and the HTTPS listener, indented by 4
+	https     string // keys of only the HTTPS listener, indented by 4
 	tls       string // keys of the HTTPS listener's tls, indented by 6
 	routes    string // further routes of both listeners, indented by 6
 	listeners string // further listeners on the VIP "bench", indented by 2

@@ -19,9 +19,12 @@ import (
 // Default is the goal of a case that the table does not list.
 const Default = 0.5
 
-// Idle starts the names of the cases without traffic. Only their goals may be above 1, up to 2, since the peers have no
+// Idle starts the names of the cases without traffic. Their goals may be above 1, up to 2, since the peers have no
 // replicated configuration and no self-check to keep running.
 const Idle = "idle-"
+
+// HTTP3 starts the names of the cases with HTTP/3. Their goals may be up to 2 as well, since QUIC runs in a library's goroutines.
+const HTTP3 = "http3-"
 
 // Ratio is the cost of Pharos divided by that of a peer.
 type Ratio struct {
@@ -47,7 +50,7 @@ func Mean(ratios []float64) (mean, standardError float64) {
 
 // Row is what the table has for a case.
 type Row struct {
-	Goal     float64 // above 0, and at most 1 (but see Idle); 0: the case has no goal
+	Goal     float64 // above 0, and at most 1 (but see Idle and HTTP3); 0: the case has no goal
 	Recorded *Ratio  // nil: no run was recorded
 }
 
@@ -104,7 +107,7 @@ func Parse(text string) (Table, error) {
 			continue
 		}
 		most := 1.0
-		if strings.HasPrefix(f[0], Idle) {
+		if strings.HasPrefix(f[0], Idle) || strings.HasPrefix(f[0], HTTP3) {
 			most = 2
 		}
 		row, ok := parseRow(f[1:], most)
