@@ -123,7 +123,7 @@ func (e *budgetEnforcer) closeLongestIdle(n int, why *budget.Reason) (closed int
 func (e *budgetEnforcer) resetLargest(bytes, kernel int64) (reset int) {
 	resetIf := func(chosen func(buffered int) bool) {
 		weigh := func(buffered int, client loop.Conn) bool {
-			if kernel > 0 {
+			if buffered += heldByQUIC(client); kernel > 0 {
 				buffered += loop.Queued(client)
 			}
 			return chosen(buffered)

@@ -112,6 +112,9 @@ func (d *dispatcher) withOthers(at *frontend.Frontend, l *Listener, config Confi
 	if len(o.ServerNames)+len(o.ALPN) > 0 || o.TLS != "" && len(l.ServerNames) > 0 {
 		next.ByName = takersOfTLS(l, serving)
 	}
+	if l.HTTP3 {
+		next.OwnNames = takersOfTLS(l, func(taker string) bool { return taker == l.Name })
+	}
 	next.SpeakFirst = o.TCP == "" && (next.ByName != nil && (l.Protocol != TCP || l.TLS != nil) || l.FirstBytes != nil && l.Pool == "")
 	return &next
 }

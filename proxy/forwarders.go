@@ -66,9 +66,10 @@ func (f *forwarders) inFlight() int {
 	return f.tcp.Open() + f.udp.Open() + f.http.InFlight()
 }
 
-// clientConnections is the number of accepted TCP connections, in any state.
+// clientConnections is the number of accepted connections, in any state. A QUIC connection has no descriptor, but needs one for
+// its server. A QUIC handshake needs none, and a forged one must not take a client's place.
 func (f *forwarders) clientConnections() int {
-	return f.tcp.Open() + f.http.Open() + f.http.Handshaking() + int(f.undecided.Load())
+	return f.tcp.Open() + f.http.Open() + f.http.Handshaking() + int(f.undecided.Load()-f.http.Opening().Load())
 }
 
 // room returns how many more connections the budgets allow, if some have been accepted and are not counted yet.

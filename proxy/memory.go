@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/budget"
+	"github.com/pharos-lb/pharos/proxy/l7/h3"
+	"github.com/pharos-lb/pharos/proxy/loop"
+	"github.com/pharos-lb/pharos/proxy/quicnet/admit"
 	"github.com/pharos-lb/pharos/proxy/step/cache"
 	"github.com/pharos-lb/pharos/proxy/step/waf"
 )
@@ -14,6 +17,8 @@ import (
 const (
 	// stateBytes estimates the memory of a connection or a request without its buffers.
 	stateBytes = 16 << 10
+	// quicBytes estimates what the state of QUIC adds to that, from a handshake's first packet on.
+	quicBytes = 56 << 10
 	// leastReset is how much a connection must buffer before it is reset to make room.
 	leastReset = 16 << 10
 )
@@ -68,7 +73,7 @@ func (m *memoryMonitor) measure() {
 	}
 	used -= max(m.cached-store.Size(), 0) // That much is garbage now.
 	level := budget.LevelOf(used, bounds.Usable, func() int64 {
-		return kernel + int64(f.http.Buffered()+f.tcp.Buffered()+stateBytes*(f.clientConnections()+f.http.InFlight()))
+		return kernel + f.clientBytes()
 	})
 	budget.Memory.SetLevel(level)
 	freed := 0
@@ -88,6 +93,26 @@ func (m *memoryMonitor) measure() {
 		}
 		m.took = time.Since(began)
 	}
+}
+
+// clientBytes estimates how much memory of the process clients have caused.
+func (f *forwarders) clientBytes() int64 {
+	n := f.http.Buffered() + f.tcp.Buffered() + stateBytes*(f.clientConnections()+f.http.InFlight()) + quicBytes*int(f.http.Opening().Load())
+	f.http.ResetIf(func(_ int, client loop.Conn) bool {
+		if held := heldByQUIC(client); held > 0 {
+			n += quicBytes + held
+		}
+		return false
+	})
+	return int64(n)
+}
+
+// heldByQUIC estimates the buffers that quic-go has for a client. Like the kernel's for TCP, they are hidden from its session.
+func heldByQUIC(client loop.Conn) int {
+	if c, ok := client.(*h3.Conn); ok {
+		return admit.Held(c.QUIC())
+	}
+	return 0
 }
 
 // shrinkEvery is how often a process that was replaced looks for memory to give up.

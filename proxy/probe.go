@@ -150,9 +150,11 @@ func (p *Proxy) Waiting() []netip.AddrPort {
 func (s *state) setBindings(bindings map[bindKey]*binding) {
 	var tcp, udp []*listener.Socket
 	for key, b := range bindings {
-		if key.udp {
+		switch {
+		case b.protocol == overQUIC: // Its datagrams say nothing about the TCP socket, which has the same address and gets the probes.
+		case key.udp:
 			udp = append(udp, b.socket)
-		} else {
+		default:
 			tcp = append(tcp, b.socket)
 		}
 	}

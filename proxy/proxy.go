@@ -21,6 +21,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/quicnet"
+	"github.com/pharos-lb/pharos/proxy/quicnet/admit"
 	"github.com/pharos-lb/pharos/proxy/reload"
 	"github.com/pharos-lb/pharos/proxy/tls"
 	"github.com/pharos-lb/pharos/proxy/tls/pairs"
@@ -169,7 +170,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 	p.forwarders.tcp = l4.New(p.log, p.opts.AccessLog, http.Loops())
 	p.forwarders.udp = l4.NewDatagrams(p.log, p.opts.AccessLog, l4.DefaultFlows)
 	p.forwarders.udp.Probes = &p.probes.udp
-	p.forwarders.quic = quicnet.New(p.log, http.AdoptQUIC)
+	p.forwarders.quic = quicnet.New(p.log, admit.New(p.log, http, func() bool { return p.forwarders.room(0) > 0 }))
 	p.probes.watch(http.Loops())
 	stopLoops, cancel := context.WithCancel(context.Background())
 	defer cancel()

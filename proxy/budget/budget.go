@@ -41,7 +41,7 @@ var (
 	CacheShrunk      = &Reason{Resource: OfMemory, Word: "cache_shrunk", effect: "the cache shrinks"}
 	NotCompressed    = &Reason{Resource: OfMemory, Word: "not_compressed", effect: "responses are not compressed"}
 	NotMirrored      = &Reason{Resource: OfMemory, Word: "not_mirrored", effect: "requests are not mirrored"}
-	WindowKept       = &Reason{Resource: OfMemory, Word: "window_not_grown", effect: "HTTP/2 windows do not grow"}
+	WindowKept       = &Reason{Resource: OfMemory, Word: "window_not_grown", effect: "HTTP/2 and HTTP/3 windows do not grow"}
 	BodyNotHeld      = &Reason{Resource: OfMemory, Word: "body_not_buffered", effect: "long bodies are not buffered, so a WAF in block mode refuses them"}
 	NotInspected     = &Reason{Resource: OfMemory, Word: "not_inspected", effect: "a WAF in detect mode skips bodies or requests"}
 	IdleForMemory    = &Reason{Resource: OfMemory, Word: "idle_closed", effect: "idle connections are closed early"}

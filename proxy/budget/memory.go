@@ -49,7 +49,7 @@ type Use struct {
 // The uses.
 var (
 	Compression = Use{4, 512 << 20, Tight, NotCompressed}
-	Windows     = Use{16, 1 << 40, Tight, WindowKept} // beyond the configured size, in HTTP/2
+	Windows     = Use{16, 1 << 40, Tight, WindowKept} // beyond the configured size, in HTTP/2 and HTTP/3
 	Mirrors     = Use{16, 1 << 40, Tight, NotMirrored}
 	Inspected   = Use{4, 256 << 20, Full, BodyNotHeld}  // bodies that wait for a WAF
 	Watched     = Use{8, 128 << 20, Full, NotInspected} // copies for a WAF in detect mode

@@ -98,7 +98,7 @@ func (s *Server) AwaitQuiet(ctx context.Context, quiet time.Duration) {
 	s.planCloses(ctx)
 	look := time.NewTicker(50 * time.Millisecond)
 	defer look.Stop()
-	for s.open.Load() > 0 || s.handshakes.Open() > 0 {
+	for s.Handshaking() > 0 || s.open.Load() > 0 {
 		s.closeGradually(true, quiet)
 		select {
 		case <-look.C:
@@ -115,7 +115,7 @@ func (s *Server) Drain(ctx context.Context) (cut, older int) {
 	s.planCloses(ctx)
 	look := time.NewTicker(10 * time.Millisecond)
 	defer look.Stop()
-	for s.open.Load() > 0 || s.handshakes.Open() > 0 {
+	for s.Handshaking() > 0 || s.open.Load() > 0 {
 		s.closeGradually(true, 0)
 		select {
 		case <-look.C:

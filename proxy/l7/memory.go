@@ -12,7 +12,7 @@ import (
 // called on a loop. They call their arguments on one loop after the other.
 
 // Handshaking is the number of connections whose TLS handshake has not ended.
-func (s *Server) Handshaking() int { return s.handshakes.Open() }
+func (s *Server) Handshaking() int { return s.handshakes.Open() + int(s.opening.Load()) }
 
 // Sockets is the number of connections on the loops, with clients and with servers, for any protocol.
 func (s *Server) Sockets() (n int) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/proxy/budget"
+	"github.com/pharos-lb/pharos/proxy/l7/accept"
 	"github.com/pharos-lb/pharos/proxy/l7/h3"
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/loop"
@@ -37,6 +39,7 @@ type Server struct {
 	closes  []walk.Pace           // for a drain or an upgrade; each loop uses the one with its number
 	ending  atomic.Bool
 	adopted atomic.Uint32 // QUIC connections, which the loops take in turn
+	opening atomic.Int64  // QUIC connections that no loop has yet
 }
 
 // Options are the settings of a Server.
@@ -155,8 +158,24 @@ func (s *Server) Adopt(fd int, handler func(loop.Loop, loop.Conn) loop.Handler) 
 
 // AdoptQUIC serves HTTP/3 on a connection whose handshake is complete.
 func (s *Server) AdoptQUIC(l *listener.Listener, c *quic.Conn) {
-	h3.Adopt(s.loops[s.adopted.Add(1)%uint32(len(s.loops))], c, l.Frontend(), s.Sessions(l, nil))
+	s.opening.Add(1) // A drain must not miss a connection that is on its way to a loop.
+	h3.Adopt(s.loops[s.adopted.Add(1)%uint32(len(s.loops))], c, l.Frontend(), func(on loop.Loop, c loop.Conn) loop.Handler {
+		defer s.opening.Add(-1)
+		return s.workers[on].gate.Accept(l, nil, c)
+	})
 }
+
+// RefusedQUIC counts and logs a QUIC client that got no handshake.
+func (s *Server) RefusedQUIC(l *listener.Listener, peer netip.AddrPort, why accept.Refusal) {
+	on := s.loops[int(peer.Port())%len(s.loops)]
+	on.Post(func() { s.workers[on].gate.Count(l, peer, why) })
+}
+
+// Opening counts the QUIC handshakes in progress. They are a part of Handshaking.
+func (s *Server) Opening() *atomic.Int64 { return &s.opening }
+
+// Windows is the memory from which the receive windows of HTTP/2 and HTTP/3 grow.
+func (s *Server) Windows() *http2.Windows { return s.windows }
 
 // Open is the number of client connections.
 func (s *Server) Open() int { return int(s.open.Load()) }

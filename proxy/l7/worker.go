@@ -165,9 +165,7 @@ func (w *worker) begin(l *listener.Listener, conn loop.Conn, slot accept.Slot) l
 			return s
 		},
 		Failed: func(*tlsconn.HandshakeError) {
-			l.Accepted.Add(1)
-			l.Handshakes.Add(1)
-			l.Ended.Add("bad-handshake")
+			l.HandshakeFailed()
 			l.Tally.Note(true, 0)
 			slot.Release()
 		},

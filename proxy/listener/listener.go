@@ -89,6 +89,13 @@ func (l *Listener) Secured(resumed bool) {
 	}
 }
 
+// HandshakeFailed counts a connection whose TLS handshake has not succeeded.
+func (l *Listener) HandshakeFailed() {
+	l.Accepted.Add(1)
+	l.Handshakes.Add(1)
+	l.Ended.Add("bad-handshake")
+}
+
 // Frontend returns the settings for new requests and connections.
 func (l *Listener) Frontend() *frontend.Frontend { return l.frontend.Load() }
 

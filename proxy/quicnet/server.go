@@ -14,22 +14,22 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/pharos-lb/pharos/proxy/listener"
+	"github.com/pharos-lb/pharos/proxy/quicnet/admit"
 	"github.com/pharos-lb/pharos/proxy/wire/http3"
 )
 
 // Server has the QUIC ports of a process.
 type Server struct {
-	log *slog.Logger
-	// serve takes a connection whose handshake is complete.
-	serve func(*listener.Listener, *quic.Conn)
+	log       *slog.Logger
+	admission *admit.Admission
 
 	mu    sync.Mutex
 	ports map[netip.AddrPort]*port
 }
 
 // New returns a server without ports. It costs nothing until it has one.
-func New(log *slog.Logger, serve func(*listener.Listener, *quic.Conn)) *Server {
-	return &Server{log: log, serve: serve, ports: map[netip.AddrPort]*port{}}
+func New(log *slog.Logger, admission *admit.Admission) *Server {
+	return &Server{log: log, admission: admission, ports: map[netip.AddrPort]*port{}}
 }
 
 // port is a UDP socket with its connections. It stays open until its last acceptor has stopped and its last connection has ended.
@@ -39,6 +39,7 @@ type port struct {
 	socket    *socket
 	transport *quic.Transport
 	owner     atomic.Pointer[listener.Listener] // nil: new connections are refused
+	holds     atomic.Int64                      // handshakes and connections; see Hold
 
 	// Server.mu guards these.
 	acceptors int
@@ -129,7 +130,7 @@ func (p *port) release(remove func()) {
 	s := p.server
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if remove(); p.acceptors == 0 && len(p.conns) == 0 && s.ports[p.address] == p {
+	if remove(); p.acceptors == 0 && p.holds.Load() == 0 && s.ports[p.address] == p {
 		delete(s.ports, p.address)
 		p.close()
 	}

@@ -9,10 +9,8 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/frontend"
-	"github.com/pharos-lb/pharos/proxy/limit/sources"
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/loop"
-	"github.com/pharos-lb/pharos/proxy/observe/tally"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
@@ -71,13 +69,13 @@ func (g *Gate) admit(l, port *listener.Listener, conn loop.Conn) loop.Handler {
 	if o := at.Openings; o != nil {
 		if ok, _ := o.Allow(o.AddressKey(conn.Peer().Addr()), g.Loop.Now()); !ok {
 			slot.Release()
-			return g.refuseOverLimit(l, conn, "client-rate")
+			return g.refuseOverLimit(l, conn, TooFast)
 		}
 	}
 	if at.Clients != nil {
 		if slot.place, ok = at.Clients.Acquire(conn.Peer().Addr()); !ok {
 			slot.Release()
-			return g.refuseOverLimit(l, conn, "client-connections")
+			return g.refuseOverLimit(l, conn, TooManyConnections)
 		}
 		slot.of = at.Clients
 	}
@@ -91,9 +89,9 @@ func (g *Gate) admitAtPort(l, port *listener.Listener, conn loop.Conn) (frontend
 	case frontend.NotAllowed:
 		g.refuse(l, conn)
 	case frontend.TooManyConnections:
-		g.refuseOverLimit(l, conn, "client-connections")
+		g.refuseOverLimit(l, conn, TooManyConnections)
 	case frontend.TooFast:
-		g.refuseOverLimit(l, conn, "client-rate")
+		g.refuseOverLimit(l, conn, TooFast)
 	}
 	return slot, verdict == frontend.Admitted
 }
@@ -116,32 +114,28 @@ func (s Slot) Release() {
 }
 
 // refuseOverLimit closes the connection of a client that exceeds a limit.
-func (g *Gate) refuseOverLimit(l *listener.Listener, conn loop.Conn, why string) loop.Handler {
-	l.Accepted.Add(1)
-	l.Failed.Add(1)
-	l.Ended.Add(why)
-	l.Clients.Note(g.Number, l.Frontend().Owner, conn.Peer().Addr(), g.Loop.Now(), tally.Load{Connections: 1, Refusals: 1})
+func (g *Gate) refuseOverLimit(l *listener.Listener, conn loop.Conn, why Refusal) loop.Handler {
+	g.Count(l, conn.Peer(), why)
 	g.Loop.Post(conn.Close) // it has no handler yet
 	return loop.Discard{}
 }
 
 // serves reports whether the listener allows the peer's address, and resets the connection if not.
 func (g *Gate) serves(l *listener.Listener, at *frontend.Frontend, conn loop.Conn) bool {
-	if peer := conn.Peer().Addr().Unmap(); !l.Denied.Has(peer) && at.AllowsPeer(peer) {
+	if allows(l, at, conn.Peer().Addr().Unmap()) {
 		return true
 	}
 	g.refuse(l, conn)
 	return false
 }
 
+func allows(l *listener.Listener, at *frontend.Frontend, peer netip.Addr) bool {
+	return !l.Denied.Has(peer) && at.AllowsPeer(peer)
+}
+
 // refuse resets the connection of a peer that the listener does not allow.
 func (g *Gate) refuse(l *listener.Listener, conn loop.Conn) {
-	peer := Unmapped(conn.Peer())
-	l.Accepted.Add(1)
-	l.Refused.Add(1)
-	l.Ended.Add(sources.NotAllowed.Word)
-	l.Clients.Note(g.Number, l.Frontend().Owner, peer.Addr(), g.Loop.Now(), tally.Load{Connections: 1, Refusals: 1})
-	g.Refused(l, peer, sources.NotAllowed)
+	g.Count(l, Unmapped(conn.Peer()), NotAllowed)
 	g.Loop.Post(conn.Abort) // it has no handler yet
 }
 

@@ -48,7 +48,7 @@ func (g *Gate) pace(l *listener.Listener, conn loop.Conn, rates shed.AcceptRates
 func (g *Gate) overflow(l *listener.Listener, conn loop.Conn, slot Slot) loop.Handler {
 	slot.Release()
 	l.Tally.Note(true, 0) // A canary must notice a rate that is too low.
-	return g.refuseOverLimit(l, conn, "accept-rate")
+	return g.refuseOverLimit(l, conn, OverAcceptRate)
 }
 
 func (d *delay) expired() {

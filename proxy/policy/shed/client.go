@@ -184,6 +184,19 @@ func (l *ClientLimiter) AcquireKey(key Key) (ClientSlot, bool) {
 	return slot, true
 }
 
+// Full reports whether Acquire would refuse an address now. It counts nothing.
+func (l *ClientLimiter) Full(address netip.Addr) bool {
+	t, key := l.connections.Load(), l.AddressKey(address)
+	if t == nil || Exempt(key) {
+		return false
+	}
+	open, limit := int64(t.count(key.hash)), t.limit.Load()
+	if s := l.shared.Load(); s != nil {
+		open += max(s.elsewhere.get(key.hash), 0)
+	}
+	return limit > 0 && open >= limit
+}
+
 // Release reverts an Acquire that was within the limit.
 func (l *ClientLimiter) Release(s ClientSlot) {
 	switch {

@@ -50,8 +50,8 @@ func (w *Windows) Asking(allows func(total int64) bool) *Windows {
 // Left is the number of bytes that no connection uses.
 func (w *Windows) Left() int64 { return w.left.Load() }
 
-// take reserves n bytes, and reports whether enough were left.
-func (w *Windows) take(n int) bool {
+// Take reserves n bytes, and reports whether enough were left.
+func (w *Windows) Take(n int) bool {
 	if left := w.left.Add(-int64(n)); w.allows != nil && !w.allows(w.size-left) || left < 0 {
 		w.left.Add(int64(n))
 		return false
@@ -59,7 +59,8 @@ func (w *Windows) take(n int) bool {
 	return true
 }
 
-func (w *Windows) give(n int) {
+// Give returns bytes that Take has reserved.
+func (w *Windows) Give(n int) {
 	if n > 0 {
 		w.left.Add(int64(n))
 	}
@@ -171,7 +172,7 @@ func (c *conn) widen(s *Stream, n int) {
 	}
 	spared := min(n, g.surplus)
 	if more := n - spared; more > 0 {
-		if !c.shared.Windows.take(more) {
+		if !c.shared.Windows.Take(more) {
 			return
 		}
 		g.extra += more
@@ -192,13 +193,13 @@ func (g *growth) keepBack(n int, all *Windows) int {
 	if kept > 0 {
 		g.surplus -= kept
 		g.extra -= kept
-		all.give(kept)
+		all.Give(kept)
 	}
 	return n - kept
 }
 
 // release returns the additional window bytes at the end of the connection.
 func (g *growth) release(all *Windows) {
-	all.give(g.extra)
+	all.Give(g.extra)
 	*g = growth{}
 }
