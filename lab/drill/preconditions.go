@@ -168,7 +168,7 @@ func (r *run) rehearse(ctx context.Context) (checks []Precondition, err error) {
 	if err != nil {
 		checks = append(checks, Precondition{Code: codeRouter, Message: err.Error(), Refuses: true, Remedy: `check --router, and see "pharos explain vip" on a node`})
 	}
-	if r.scenario.Staged { // its service does not exist yet
+	if r.plan.Stage != "" { // its service does not exist yet
 		return checks, nil
 	}
 	probes, err := startProber(ctx, r.env, r.probeArgs()...)

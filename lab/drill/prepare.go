@@ -41,6 +41,12 @@ func (r *run) refuse() error {
 			return err
 		}
 	}
+	if r.scenario.Kind == Migrate {
+		if _, segment := r.env.(Segment); segment {
+			return fmt.Errorf("%w: %s needs a router that spreads ports over the nodes, and %s has no router", ErrNoFault, r.scenario.Name, r.env.Name())
+		}
+		return nil
+	}
 	_, err = r.env.Fault(r.scenario.Kind, node)
 	return err
 }
@@ -97,6 +103,9 @@ func (r *run) prepare(ctx context.Context) error {
 		r.scenario, r.history.Anonymous = r.scenario.onSegment(r.plan, r.env.Nodes(), alone), true
 	}
 	r.history.Demands = r.scenario.demands(r.env, r.plan)
+	if r.options.HTTP3 {
+		r.history.Demands = append(r.history.Demands, r.scenario.demandsOfHTTP3()...)
+	}
 	if r.plan.Found > 0 { // the time after that is judged as well
 		r.options.Hold = max(r.options.Hold, r.plan.Found+r.options.After)
 	}

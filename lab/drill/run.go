@@ -29,6 +29,7 @@ type Options struct {
 	Hold      time.Duration // A fault lasts this long if the router need not notice it.
 	Split     string        // groups of a partition, such as "n1|n2,n3"; empty: Node and the others
 	OneWay    bool          // in a partition: the first group receives nothing, but can send
+	HTTP3     bool          // probes and held connections use HTTP/3
 	ProbeArgs []string      // further arguments of the prober, such as those for held connections
 	// Limits returns the limits of the drill. usual are the default ones. If it is nil, they
 	// apply.
@@ -128,7 +129,7 @@ func Run(ctx context.Context, env Environment, s Scenario, o Options, log *slog.
 	if err := r.prepare(ctx); err != nil {
 		return Result{}, err
 	}
-	injector, err := r.plan.injector(env)
+	injector, err := r.injector()
 	if err != nil {
 		return Result{}, err
 	}
@@ -147,6 +148,8 @@ func Run(ctx context.Context, env Environment, s Scenario, o Options, log *slog.
 	if p, ok := probeOf(env); ok {
 		result.Probe = p.String()
 		r.say("probing %s with %s", p.Target, p)
+	} else if o.HTTP3 {
+		result.Probe = "HTTP/3"
 	}
 	history, err := r.observeOn(ctx, stage, injector)
 	if err == nil {
@@ -452,7 +455,9 @@ func (r *run) probeArgs() []string {
 	if r.scenario.Rolls { // Each turn has these deadlines, and waits for the preconditions. A prober runs for a day at most.
 		bound = min(time.Duration(len(r.plan.Steps))*(bound+max(o.Return, leastTurnWait)), 24*time.Hour)
 	}
-	return append([]string{
-		"--target", r.env.Target().String(), "--interval", o.Interval.String(), "--timeout", o.Timeout.String(), "--duration", bound.String(),
-	}, o.ProbeArgs...)
+	args := []string{"--target", r.env.Target().String(), "--interval", o.Interval.String(), "--timeout", o.Timeout.String(), "--duration", bound.String()}
+	if o.HTTP3 {
+		args = append(args, "--http3")
+	}
+	return append(args, o.ProbeArgs...)
 }

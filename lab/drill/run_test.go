@@ -240,12 +240,12 @@ func TestSpreadSendsSoManyAndJudges(t *testing.T) {
 
 func TestFind(t *testing.T) {
 	for _, s := range Scenarios() {
-		if got, err := Find(s.Name); err != nil || got.Name != s.Name || s.Summary == "" || s.Story == "" || s.Inject == "" || (s.Revert == "") != slices.Contains([]string{"bgp-reset", "rolling-upgrade"}, s.Name) {
+		if got, err := Find(s.Name); err != nil || got.Name != s.Name || s.Summary == "" || s.Story == "" || s.Inject == "" || (s.Revert == "") != slices.Contains([]string{"bgp-reset", "rolling-upgrade", "migrate"}, s.Name) {
 			t.Errorf("%s: %+v, %v", s.Name, got, err)
 		}
 	}
 	for _, s := range Scenarios() {
-		if (s.Segment.Story == "") != (s.Sites || slices.Contains([]string{"bgp-reset", "bfd-cut", "router-restart", "uplink-loss", "leaf-loss"}, s.Name)) || strings.Contains(s.Segment.Story, "router") || s.Segment.Story != "" && !strings.Contains(s.Segment.Story+s.Story, "Judged: ") {
+		if (s.Segment.Story == "") != (s.Sites || slices.Contains([]string{"bgp-reset", "bfd-cut", "router-restart", "uplink-loss", "leaf-loss", "migrate"}, s.Name)) || strings.Contains(s.Segment.Story, "router") || s.Segment.Story != "" && !strings.Contains(s.Segment.Story+s.Story, "Judged: ") {
 			t.Errorf("%s, without a router: %q", s.Name, s.Segment.Story)
 		}
 	}

@@ -64,6 +64,8 @@ type Scenario struct {
 	Patience time.Duration
 	// Holds is the number of connections that the client holds open, unless the user chooses one.
 	Holds int
+	// HTTP3 means that the drill always probes with HTTP/3.
+	HTTP3 bool
 	// Limits are the default limits, which the caller can change.
 	Limits oracle.Limits
 	// Segment describes the drill on an environment without a router. If it has no story, the drill
@@ -93,7 +95,7 @@ func Scenarios() []Scenario {
 		leaderKill(), leaderCut(), quorumLoss(), controlCut(), partition(),
 		certificateExpired(), diskFull(), diskFullEverywhere(),
 		rollingRestart(), rollingUpgrade(), cpuStarve(), memoryPressure(), oomKill(), descriptorsExhausted(), clockJump(),
-		packetLoss(), latency(), routerRestart(), arpConflict(), gossipCut(), leave(),
+		packetLoss(), latency(), routerRestart(), arpConflict(), gossipCut(), leave(), migrate(),
 		burst(), slowLoris(), connectionFlood(), largeBodies(),
 		slowBodies(), slowReaders(), synFlood(), http2Resets(), greedyClient(),
 		backendKill(), backendFlap(), backendSlow(), backendErrors(), Cascade(), allDown(),

@@ -56,6 +56,9 @@ func stageEach(interval time.Duration) time.Duration {
 // staged returns the Stage of a drill. If the drill needs no servers of its own, it is just
 // the environment.
 func (s Scenario) staged(ctx context.Context, env Environment, o Options) (Stage, error) {
+	if f, ok := env.(Furnished); ok && f.Listener() != nil {
+		return Stage{Environment: env, Comes: f.Listener(), Words: fmt.Sprintf("add an HTTP/3 listener at %s during the drill", env.Target())}, nil
+	}
 	if !s.Staged {
 		return Stage{Environment: env}, nil
 	}
@@ -72,6 +75,12 @@ func (r *run) observeOn(ctx context.Context, stage Stage, injector fault.Injecto
 		return r.observe(ctx, injector)
 	}
 	err = fault.With(ctx, stage.Comes, func(ctx context.Context, _ fault.Moment, _ fault.Revert) (err error) {
+		if r.operator != nil { // its changes must keep the service
+			if r.operator, err = newOperator(ctx, r.env); err != nil {
+				return err
+			}
+			defer func() { err = errors.Join(err, r.restore(ctx)); r.operator = nil }()
+		}
 		h, err = r.observe(ctx, injector)
 		if stage.Stands != nil && ctx.Err() == nil {
 			err = errors.Join(stage.Stands(ctx), err) // the first error explains the second

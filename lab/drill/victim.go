@@ -57,7 +57,7 @@ func (r *run) watchVictim(ctx context.Context) (*oracle.Reason, error) {
 // hasVictim reports whether the drill breaks certain nodes or servers.
 func (s Scenario) hasVictim() bool {
 	_, extra := TrafficClients[s.Kind]
-	return !extra && s.Kind != RouterStop && s.Kind != Rogue
+	return !extra && s.Kind != RouterStop && s.Kind != Rogue && s.Kind != Migrate
 }
 
 // carried returns the environment's counts, or nil if the drill does not need them. In a lab and on a

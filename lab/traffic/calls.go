@@ -50,7 +50,11 @@ func (s *calls) run(ctx context.Context) (sent int, why string) {
 		open.Add(1)
 		probes.Go(func() {
 			defer open.Add(-1)
-			s.probe(p)
+			if s.config.HTTP3 {
+				s.probeHTTP3(p)
+			} else {
+				s.probe(p)
+			}
 			s.emit(record.Line{Probe: p})
 		})
 	}

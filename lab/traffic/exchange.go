@@ -65,13 +65,19 @@ func startTLS(conn net.Conn, name string) (net.Conn, error) {
 	return secured, nil
 }
 
-// httpRequest returns the head of a request, without the empty line that ends it.
-func (c *Config) httpRequest(target netip.AddrPort, path string) string {
-	method, host := "GET", cmp.Or(c.Host, target.String())
-	if c.Head {
+const userAgent = "pharos-drill"
+
+func (c *Config) methodAndHost(target netip.AddrPort) (method, host string) {
+	if method = "GET"; c.Head {
 		method = "HEAD"
 	}
-	return method + " " + path + " HTTP/1.1\r\nHost: " + host + "\r\nUser-Agent: pharos-drill\r\n"
+	return method, cmp.Or(c.Host, target.String())
+}
+
+// httpRequest returns the head of a request, without the empty line that ends it.
+func (c *Config) httpRequest(target netip.AddrPort, path string) string {
+	method, host := c.methodAndHost(target)
+	return method + " " + path + " HTTP/1.1\r\nHost: " + host + "\r\nUser-Agent: " + userAgent + "\r\n"
 }
 
 // probeRequest returns the whole request of an HTTP probe.

@@ -2,6 +2,7 @@ package traffic
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,9 @@ const (
 // reopenDelay is the time between the end of a held connection and the next one in its place,
 // so that there are not too many attempts if the target is dead.
 const reopenDelay = 100 * time.Millisecond
+
+// handshakesApart spreads the first QUIC handshakes, which would otherwise delay the first probes.
+const handshakesApart = 2 * time.Millisecond
 
 // HeldConfig describes a group of connections that are held open. With a slow path, each of
 // them has an open request most of the time.
@@ -72,6 +76,9 @@ type heldConn struct {
 	slot   int
 	clock  clock
 	emit   func(record.Line)
+
+	migration *migration
+	scouted   bool // the slot has searched for its next port
 }
 
 // run holds connections until ctx ends. The connection that is open then is recorded as OK.
@@ -79,11 +86,25 @@ func (h *heldConn) run(ctx context.Context) {
 	if h.config.Target.IsValid() {
 		h.target = h.config.Target
 	}
-	for ctx.Err() == nil {
-		life := h.live(ctx)
-		h.emit(record.Line{Held: &life})
-		_ = wait.Pause(ctx, reopenDelay)
+	live, quic := h.live, h.probes.HTTP3 && h.config.Protocol == HeldHTTP
+	if quic {
+		live = h.liveHTTP3
+		_ = wait.Pause(ctx, time.Duration(h.slot)*handshakesApart)
 	}
+	for ctx.Err() == nil {
+		life := live(ctx)
+		h.emit(record.Line{Held: &life})
+		if !quic || life.Exchanges == 0 { // over QUIC, the time until the next answer is judged
+			_ = wait.Pause(ctx, reopenDelay)
+		}
+	}
+}
+
+// answered counts a complete exchange.
+func (h *heldConn) answered(life *record.Held, asked int64) {
+	now := h.clock.now()
+	life.Exchanges++
+	life.Asked, life.Answered, life.Slowest = asked, cmp.Or(life.Answered, now), max(life.Slowest, now-asked)
 }
 
 // live opens a connection and makes exchanges on it until it ends.
@@ -150,8 +171,7 @@ func (h *heldConn) converse(ctx context.Context, conn net.Conn, life *record.Hel
 		if err != nil {
 			return end(exchangeOutcome(err), err.Error())
 		}
-		life.Exchanges++
-		life.Asked = asked
+		h.answered(life, asked)
 		if last {
 			return end(record.Finished, "")
 		}
@@ -187,8 +207,13 @@ func (h *heldConn) exchangeHTTP(conn net.Conn, in *bufio.Reader, life *record.He
 	if err != nil {
 		return false, err
 	}
+	return a.closes, h.note(a, life)
+}
+
+// note checks the status of an answer, and records who has sent it.
+func (h *heldConn) note(a answer, life *record.Held) error {
 	if a.status != 200 && a.status != h.probes.ExpectStatus {
-		return false, fmt.Errorf("%w: status %d, want %d", errUnexpected, a.status, h.probes.ExpectStatus)
+		return fmt.Errorf("%w: status %d, want %d", errUnexpected, a.status, h.probes.ExpectStatus)
 	}
 	if a.peer != "" {
 		life.Peer, life.Backend = a.peer, a.backend
@@ -196,7 +221,7 @@ func (h *heldConn) exchangeHTTP(conn net.Conn, in *bufio.Reader, life *record.He
 	if a.node != "" {
 		life.Node = a.node
 	}
-	return a.closes, nil
+	return nil
 }
 
 func (h *heldConn) exchangeEcho(conn net.Conn, in *bufio.Reader, life *record.Held) (last bool, err error) {

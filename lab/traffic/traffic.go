@@ -36,6 +36,7 @@ type Config struct {
 	MaxInFlight  int
 	Exchange     Exchange // empty: HTTP
 	TLS          bool     // the exchange starts with a TLS handshake; not over UDP
+	HTTP3        bool     // HTTP probes and held HTTP connections use HTTP/3
 	Send         string   // the data of the exchanges TCP and UDP
 	Head         bool     // HTTP requests are HEAD, not GET
 	Path         string   // path of the request, begins with /
@@ -81,6 +82,9 @@ func (c Config) Validate() error {
 	if c.TLS && c.Exchange.Network() == "udp" {
 		bad("tls", "does not apply to UDP")
 	}
+	if c.HTTP3 && cmp.Or(c.Exchange, HTTP) != HTTP {
+		bad("http3", "applies only to HTTP")
+	}
 	if _, err := dnsQuery(c.Host, 0); c.Exchange == DNS && err != nil {
 		bad("host", "%q: %v", c.Host, err)
 	}
@@ -115,6 +119,8 @@ type Prober struct {
 	config Config
 	log    *slog.Logger
 	clock  clock
+
+	migration migration
 }
 
 // New checks the configuration, and sends nothing.
@@ -123,7 +129,7 @@ func New(c Config, log *slog.Logger) (*Prober, error) {
 		return nil, fmt.Errorf("probe configuration: %w", err)
 	}
 	c.Exchange = cmp.Or(c.Exchange, HTTP)
-	return &Prober{config: c, log: log}, nil
+	return &Prober{config: c, log: log, migration: migration{scouts: make(chan struct{}, maxScouts)}}, nil
 }
 
 // Run sends the traffic until the schedule or ctx ends. Then it waits for the open
@@ -154,7 +160,7 @@ func (p *Prober) Run(ctx context.Context, emit func(record.Line)) error {
 	slot := 0
 	for _, h := range p.config.Held {
 		for range h.Count {
-			conn := &heldConn{config: h, target: p.config.Target, probes: &p.config, slot: slot, clock: p.clock, emit: write}
+			conn := &heldConn{config: h, target: p.config.Target, probes: &p.config, slot: slot, clock: p.clock, emit: write, migration: &p.migration}
 			slot++
 			group.Go(func() { conn.run(heldCtx) })
 		}
@@ -172,7 +178,7 @@ func (p *Prober) Run(ctx context.Context, emit func(record.Line)) error {
 
 // send sends the probes. It returns their number, and why it has ended.
 func (p *Prober) send(ctx context.Context, emit func(record.Line)) (sent int, why string, err error) {
-	if p.config.Exchange != HTTP || p.config.TLS {
+	if p.config.Exchange != HTTP || p.config.TLS || p.config.HTTP3 {
 		sent, why = (&calls{config: p.config, clock: p.clock, emit: emit}).run(ctx)
 		return sent, why, nil
 	}

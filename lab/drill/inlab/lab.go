@@ -13,6 +13,7 @@ import (
 
 	"github.com/pharos-lb/pharos/lab/deploy"
 	"github.com/pharos-lb/pharos/lab/drill"
+	"github.com/pharos-lb/pharos/lab/fault"
 	"github.com/pharos-lb/pharos/lab/netns"
 	"github.com/pharos-lb/pharos/lab/subprocess"
 	"github.com/pharos-lb/pharos/lab/topo"
@@ -49,6 +50,7 @@ type machines struct {
 	drain     time.Duration
 	keep      int
 	force     bool
+	listener  fault.Injector // adds the target's listener; nil: it exists
 }
 
 // Lab is the Environment of a running lab with a router.
@@ -59,6 +61,7 @@ type LabConfig struct {
 	Binary        string        // the program pharos that sends the probes: the caller's own
 	VIP           netip.Addr    // VIP to probe; not valid: the first of the lab
 	Port          uint16        // port of the HTTP listener
+	HTTP3         bool          // probe an HTTP/3 listener instead, which is added if there is none
 	DrainDeadline time.Duration // deadline of a drain, at which open connections are cut
 	Keep          int           // number of nodes that a drill must not break
 	Target        string        // machine or site that the drill breaks; empty: one of the first site
@@ -110,6 +113,11 @@ func NewLab(ctx context.Context, lab Breakable, c LabConfig) (drill.Environment,
 	}
 	if m.client == "" || len(m.nodes) == 0 {
 		return nil, fmt.Errorf("lab %s: a drill needs a client and nodes, but the topology has client %q and nodes %q", lab.Name(), m.client, m.nodes)
+	}
+	if c.HTTP3 {
+		if err := m.aimAtHTTP3(ctx); err != nil {
+			return nil, err
+		}
 	}
 	if m.router == "" {
 		return newSegmentLab(ctx, m)

@@ -8,7 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/lab/deploy"
 	"github.com/pharos-lb/pharos/lab/drill"
+	"github.com/pharos-lb/pharos/lab/drill/live"
 	"github.com/pharos-lb/pharos/lab/fault"
 	"github.com/pharos-lb/pharos/lab/topo"
 )
@@ -48,16 +51,42 @@ func (l *machines) stage(interval time.Duration) (*machines, drill.Stage, error)
 	m.processes = drill.NewServerProcesses(servers, interval, func(ctx context.Context, i int, args ...string) *exec.Cmd {
 		return l.lab.Command(ctx, hosts[i%len(hosts)].Name, append([]string{l.binary}, args...)...)
 	})
-	// The command runs on a node, because only the nodes can reach the cluster's API.
-	change := func(ctx context.Context, args ...string) *exec.Cmd {
-		return l.lab.Command(ctx, l.nodes[0], append([]string{l.binary, "drill", "stage"}, args...)...)
-	}
-	add := func(ctx context.Context) *exec.Cmd {
-		return change(ctx, "--vip", l.target.Addr().String(), "--on", strings.Join(words, ","))
-	}
-	service := fault.WithCommands(add, func(ctx context.Context) *exec.Cmd { return change(ctx, "--remove") })
+	service := l.staging(l.nodes[0], "--vip", l.target.Addr().String(), "--on", strings.Join(words, ","))
 	return &m, drill.Stage{
 		Comes: fault.InTurn{Faults: fault.Several{m.processes.All(), service}},
 		Words: fmt.Sprintf("run servers %s, and have the cluster serve them on %s during the drill", strings.Join(m.servers, ", "), m.target),
 	}, nil
+}
+
+// staging returns an injector that runs "pharos drill stage" on a node, because only the nodes can reach the cluster's API.
+func (l *machines) staging(node string, args ...string) fault.Injector {
+	run := func(args ...string) func(context.Context) *exec.Cmd {
+		return func(ctx context.Context) *exec.Cmd {
+			return l.lab.Command(ctx, node, append([]string{l.binary, "drill", "stage"}, args...)...)
+		}
+	}
+	return fault.WithCommands(run(args...), run("--remove"))
+}
+
+// Listener implements Furnished.
+func (l *machines) Listener() fault.Injector { return l.listener }
+
+// aimAtHTTP3 changes the target to an HTTP/3 listener. If the drill has to add one, each site gets it.
+func (l *machines) aimAtHTTP3(ctx context.Context) error {
+	text, err := drill.ConfigurationFrom(l.Control(ctx, l.nodes[0], "get", "-o", "yaml"))
+	if err != nil {
+		return fmt.Errorf("read the cluster's configuration: %w", err)
+	}
+	document := config.ReadDocument("configuration", text)
+	document.Decode()
+	port, exists, err := live.HTTP3Target(document.Config, l.target)
+	if err == nil && !exists {
+		var sites fault.Several
+		for _, site := range l.lab.Sites() {
+			sites = append(sites, l.staging(deploy.At(site, l.lab.NodesOf(topo.RoleNode))[0].Name, "--http3-like", l.target.String()))
+		}
+		l.listener = sites
+	}
+	l.target = netip.AddrPortFrom(l.target.Addr(), port)
+	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -49,7 +50,7 @@ func TestEveryDrillRunsOnARealCluster(t *testing.T) {
 	for _, s := range drill.Scenarios() {
 		_, crowd := drill.TrafficClients[s.Kind]
 		labOnly := s.Sites || s.Kind == drill.UplinkDown || s.Kind == drill.LeafDown
-		if crowd || labOnly || doneByRouter(s.Kind) {
+		if crowd || labOnly || slices.Contains([]drill.Kind{drill.Migrate, drill.UplinkDown, drill.LeafDown}, s.Kind) || doneByRouter(s.Kind) {
 			continue
 		}
 		err := agent.New(t.TempDir()).Check(injection.Break{FaultOrder: injection.FaultOrder{Kind: string(s.Kind)}})

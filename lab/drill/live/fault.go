@@ -93,7 +93,7 @@ func (s *Cluster) refuse(step drill.Step) error {
 // faults converts a plan for the API. To kill a server, all nodes block the traffic to it.
 func (s *Cluster) faults(p drill.Plan) (out []*pharosv1.DrillFault) {
 	kind := p.Steps[0].Kind
-	if _, ok := drill.TrafficClients[kind]; ok {
+	if _, ok := drill.TrafficClients[kind]; ok || kind == drill.Migrate {
 		return nil
 	}
 	switch kind {

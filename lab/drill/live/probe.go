@@ -52,7 +52,8 @@ func (s *Cluster) aim(ctx context.Context, config config.Config) error {
 		env.Names[c.GetName()] = c.GetNames()
 	}
 	wish := s.c.Wish
-	_, wish.PlainHTTP = drill.TrafficClients[s.c.Drill.Kind]
+	_, extra := drill.TrafficClients[s.c.Drill.Kind]
+	wish.PlainHTTP = extra && !wish.HTTP3
 	if s.probe, err = env.Choose(wish); err != nil {
 		return err
 	}

@@ -141,13 +141,17 @@ func (s *Cluster) addStage(ctx context.Context, on []netip.Addr) error {
 		if err != nil || s.c.Force {
 			return err
 		}
-		return drill.Insist(ctx, func(ctx context.Context) error {
-			members, err := s.members(ctx)
-			if err != nil {
-				return err
-			}
-			return allReady(members)
-		})
+		return s.awaitAllReady(ctx)
+	})
+}
+
+func (s *Cluster) awaitAllReady(ctx context.Context) error {
+	return drill.Insist(ctx, func(ctx context.Context) error {
+		members, err := s.members(ctx)
+		if err != nil {
+			return err
+		}
+		return allReady(members)
 	})
 }
 

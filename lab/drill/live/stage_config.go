@@ -78,6 +78,7 @@ func withStageListener(c config.Config, address netip.Addr) config.Config {
 // withoutStage returns the configuration without the stage of a drill. It keeps other objects
 // with the same name.
 func withoutStage(c config.Config) config.Config {
+	c = withoutHTTP3(c)
 	c.Listeners = slices.DeleteFunc(slices.Clone(c.Listeners), isStageListener)
 	c.Pools = slices.DeleteFunc(slices.Clone(c.Pools), func(p config.Pool) bool {
 		return p.Name == stageName && len(p.Servers) == drill.StageServers && !slices.ContainsFunc(p.Servers, func(s config.Server) bool {

@@ -24,6 +24,7 @@ type Wish struct {
 	VIP       netip.Addr // not valid: the first VIP that can be probed
 	Port      uint16     // 0: that of the best listener
 	PlainHTTP bool       // the drill has other clients, which speak only that
+	HTTP3     bool       // the probes use HTTP/3
 	OwnRate   bool       // the operator has set the rate, so rate limits are not considered
 }
 
@@ -90,6 +91,9 @@ func (c *choice) note(p Probe, format string, args ...any) {
 }
 
 func (c *choice) remedy() string {
+	if c.down && c.wish.HTTP3 {
+		return `Check that this machine reaches the VIP's UDP port, and that "pharos status" shows healthy servers. --vip and --port select another listener`
+	}
 	if c.down {
 		return `Check that this machine reaches the VIP, and that "pharos status" shows healthy servers. --vip and --port select another listener`
 	}
@@ -100,7 +104,7 @@ func (c *choice) remedy() string {
 func (c *choice) consider(at place) error {
 	var served []Probe
 	for _, p := range c.env.candidates(at.Listener, at.address, c.wish.Request) {
-		if speaksHTTP(at.Listener) {
+		if p.HTTP3 = c.wish.HTTP3; speaksHTTP(at.Listener) {
 			e, err := c.env.Explain(p)
 			if err != nil {
 				return fmt.Errorf("ask the cluster about %s: %w", p.URL(), err)

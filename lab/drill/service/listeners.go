@@ -72,6 +72,8 @@ func (s Cluster) unfit(l config.Listener, w Wish) string {
 	switch {
 	case w.Port != 0 && l.Port != w.Port:
 		return fmt.Sprintf("does not have --port %d", w.Port)
+	case w.HTTP3 && !l.HTTP3:
+		return "does not serve HTTP/3: set http3: true on an HTTPS listener"
 	case w.PlainHTTP && l.Protocol != "http":
 		return "is not plain HTTP, which the clients of this drill speak: choose another drill"
 	case w.Send != "" && speaksHTTP(l):

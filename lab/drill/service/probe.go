@@ -46,6 +46,7 @@ type Probe struct {
 	Target        netip.AddrPort
 	Exchange      traffic.Exchange
 	TLS           bool
+	HTTP3         bool
 	Head          bool     // HEAD instead of GET
 	Relayed       bool     // the listener forwards connections or datagrams, and does not read HTTP
 	Pools         []string // that get the probes; empty: the nodes answer them
@@ -59,6 +60,9 @@ func (p Probe) Args() []string {
 	args := append(p.Request.Args(), "--exchange", string(p.Exchange))
 	if p.TLS {
 		args = append(args, "--tls")
+	}
+	if p.HTTP3 {
+		args = append(args, "--http3")
 	}
 	if p.Head {
 		args = append(args, "--head")
@@ -132,6 +136,9 @@ func (p Probe) what() string {
 	}
 	if p.TLS && p.Exchange != traffic.HTTP {
 		what += ", with TLS"
+	}
+	if p.HTTP3 {
+		what += " over HTTP/3"
 	}
 	return what + " on listener " + p.Listener
 }

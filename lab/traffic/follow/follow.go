@@ -60,6 +60,12 @@ func (p *Prober) take(l record.Line) error {
 	return nil
 }
 
+// Migrate tells the prober to move its held HTTP/3 connections to other source ports.
+func (p *Prober) Migrate() error {
+	_, err := io.WriteString(p.stdin, record.Migrate+"\n")
+	return err
+}
+
 // AwaitFirst waits until a probe was answered.
 func (p *Prober) AwaitFirst(ctx context.Context) error {
 	return p.AwaitRun(ctx, time.Time{}, 1, Answered)

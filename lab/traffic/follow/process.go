@@ -15,7 +15,7 @@ import (
 // input (--stop-with-stdin), so that it also ends if this process dies.
 type Process struct {
 	name  string
-	stdin io.Closer
+	stdin io.WriteCloser
 	done  chan struct{}
 	err   error // set before done is closed
 }

@@ -78,6 +78,10 @@ type Held struct {
 	Node      string  `json:"node,omitempty"`
 	Backend   string  `json:"backend,omitempty"`
 	Detail    string  `json:"detail,omitempty"`
+	Answered  int64   `json:"answered,omitempty"` // when the first exchange was complete
+	Slowest   int64   `json:"slowest,omitempty"`  // ns of the longest complete exchange
+	Moved     int64   `json:"moved,omitempty"`    // QUIC: when it changed to a source port that the router sends to another node
+	NewID     bool    `json:"new_id,omitempty"`   // QUIC: it moved with a new connection ID
 }
 
 // Begin is the first line of a record.
@@ -104,6 +108,9 @@ type Line struct {
 	Held  *Held  `json:"held,omitempty"`
 	End   *End   `json:"end,omitempty"`
 }
+
+// Migrate is the line on a prober's input that makes its held HTTP/3 connections change their ports.
+const Migrate = "migrate"
 
 // MaxLine is the longest line, in bytes, that Read accepts.
 const MaxLine = 64 << 10

@@ -48,7 +48,7 @@ func (f *drillFlags) clusterEnvironment(ctx context.Context, binary string, requ
 	c := live.ClusterConfig{
 		Dir: f.cluster.dir, Address: cli.WithPort(f.cluster.address), Binary: binary, Router: strings.Fields(f.router),
 		Hold: f.cluster.hold, Keep: f.cluster.keep, Force: f.cluster.force,
-		Drill: f.scenario, Timeout: f.options.Timeout, Wish: service.Wish{Request: request, Port: f.port, OwnRate: f.ownRate},
+		Drill: f.scenario, Timeout: f.options.Timeout, Wish: service.Wish{Request: request, Port: f.port, OwnRate: f.ownRate, HTTP3: f.options.HTTP3},
 	}
 	if f.vip != "" {
 		var err error

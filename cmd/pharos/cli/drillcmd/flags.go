@@ -61,7 +61,7 @@ func (f *drillFlags) register(cmd *cobra.Command) {
 	flags.StringVar(&f.revert, "revert", "", "with --target: shell command that reverts the fault; it must be safe to run when there is no fault")
 	flags.StringArrayVar(&f.peers, "peer", nil, "with --target: ADDRESS=NODE, for each address of a node that the router and backends see")
 	flags.StringVar(&f.nodeHeader, "node-header", "", "response header that names the node that handled the request")
-	flags.DurationVar(&f.options.Interval, "interval", f.options.Interval, "time between two new connections; with --cluster, 20ms by default for all but plain HTTP")
+	flags.DurationVar(&f.options.Interval, "interval", f.options.Interval, "time between two new connections; with --cluster or --http3, 20ms by default for all but plain HTTP")
 	flags.Var(rate{&f.options.Interval}, "rate", "new connections per second, instead of --interval")
 	flags.DurationVar(&f.options.Timeout, "probe-timeout", f.options.Timeout, "time after which a connection counts as timed out")
 	flags.DurationVar(&f.maxLate, "max-late", oracle.DefaultMaxLate, "maximum delay in sending a probe; a longer delay makes the run invalid")
@@ -144,7 +144,7 @@ func (f *drillFlags) environment(ctx context.Context) (drill.Environment, error)
 		}
 	}
 	c := inlab.LabConfig{Binary: binary, Port: cmp.Or(f.port, 80), DrainDeadline: f.drainDeadline, Keep: f.cluster.keep, Force: f.cluster.force}
-	c.Target, c.Sites = f.options.Node, f.scenario.Sites
+	c.Target, c.Sites, c.HTTP3 = f.options.Node, f.scenario.Sites, f.options.HTTP3
 	if f.vip != "" {
 		if c.VIP, err = netip.ParseAddr(f.vip); err != nil {
 			return nil, fmt.Errorf("--vip: %w", err)
@@ -188,6 +188,8 @@ func (f *drillFlags) targetEnvironment(binary string) (drill.Environment, error)
 	}
 	if u.Scheme == "https" {
 		c.Further = append(c.Further, "--tls")
+	} else if f.options.HTTP3 {
+		return nil, fmt.Errorf("--target %q: HTTP/3 needs an https URL", f.target)
 	}
 	if path := u.RequestURI(); path != "/" {
 		c.Further = append(c.Further, "--path", path)

@@ -59,7 +59,14 @@ func newProbeCommand() *cobra.Command {
 			ctx, cancel := cli.Interruptible(cmd)
 			defer cancel()
 			if stopWithStdin {
-				cli.CancelAtEOF(cmd, cancel)
+				go func() {
+					defer cancel()
+					for in := bufio.NewScanner(cmd.InOrStdin()); in.Scan(); {
+						if in.Text() == record.Migrate {
+							prober.Migrate()
+						}
+					}
+				}()
 			}
 			stayOnSchedule()
 			return writeRecord(ctx, prober, cmd.OutOrStdout())
@@ -74,6 +81,7 @@ func newProbeCommand() *cobra.Command {
 	f.IntVar(&config.MaxInFlight, "max-in-flight", 4096, "maximum number of concurrent connections")
 	f.StringVar((*string)(&config.Exchange), "exchange", string(traffic.HTTP), "http, tcp, postgres, mysql, redis, dns or udp")
 	f.BoolVar(&config.TLS, "tls", false, "start each connection with a TLS handshake")
+	f.BoolVar(&config.HTTP3, "http3", false, "use HTTP/3; with --stop-with-stdin, the line \"migrate\" moves the held connections to other ports")
 	f.BoolVar(&config.Head, "head", false, "send HEAD instead of GET")
 	f.BytesHexVar(&send, "send-hex", nil, "data to send with the exchanges tcp and udp")
 	f.StringVar(&config.Path, "path", "/", "path to request")

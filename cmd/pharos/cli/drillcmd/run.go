@@ -1,6 +1,7 @@
 package drillcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/lab/drill"
 	"github.com/pharos-lb/pharos/lab/drill/oracle"
+	"github.com/pharos-lb/pharos/lab/drill/service"
 	"github.com/pharos-lb/pharos/lab/report"
 )
 
@@ -33,7 +35,7 @@ func (l *limitFlags) register(cmd *cobra.Command) {
 	flags.IntVar(&l.failed, "max-failed", 0, "maximum number of failed new connections (default: set by the drill; negative: no limit)")
 	flags.IntVar(&l.returnFailed, "max-return-failed", 0, "maximum number of failed new connections while the node comes back (default: set by the drill; negative: no limit)")
 	flags.IntVar(&l.cut, "max-cut", 0, "maximum number of established connections cut by the router's rehash (default: no limit)")
-	flags.DurationVar(&l.slow, "max-slow", 0, "maximum response time: flood drills allow at least twice the usual time (default 10ms; negative: no limit), and cascade at least 1s")
+	flags.DurationVar(&l.slow, "max-slow", 0, "maximum response time: flood drills allow at least twice the usual time (default 10ms; negative: no limit), and cascade and the recovery of HTTP/3 clients at least 1s")
 	flags.Float64Var(&l.deviation, "max-deviation", 0, "maximum deviation of a node's traffic from an even share, in percent, before and after the fault (default: no limit)")
 }
 
@@ -106,6 +108,17 @@ wrong usage; 3 the run is invalid or did not finish, and proves nothing.`,
 				return usagef("--repeat %d: must be 1 to 1000", repeat)
 			}
 			flags.cluster.hold, flags.scenario = flags.options.Hold, scenario
+			if flags.options.HTTP3 = flags.options.HTTP3 || scenario.HTTP3; flags.options.HTTP3 {
+				if err := scenario.FitsHTTP3(); err != nil {
+					return usage(err)
+				}
+				if !flags.ownRate {
+					flags.options.Interval = service.Probe{HTTP3: true, TLS: true}.Interval()
+				}
+				if !scenario.HTTP3 { // what sets QUIC apart shows on established connections
+					scenario.Holds = cmp.Or(scenario.Holds, 60)
+				}
+			}
 			env, err := flags.environment(cmd.Context())
 			if err != nil {
 				return usage(err)
@@ -177,6 +190,7 @@ wrong usage; 3 the run is invalid or did not finish, and proves nothing.`,
 	f := cmd.Flags()
 	f.StringVar(&flags.options.Node, "node", "", "the node to break, or \"any\" for a random one (default: the node that the drill requires; without a router, the VIP holder; otherwise the middle node, or each in turn with --repeat)")
 	f.IntVar(&repeat, "repeat", 1, "number of runs")
+	f.BoolVar(&flags.options.HTTP3, "http3", false, "probe with HTTP/3, and hold 60 connections by default; a lab without such a listener gets one for the drill")
 	f.IntVar(&held, "held", 0, "connections to hold open with requests in flight, in addition to the probes (default: set by the drill)")
 	f.StringVar(&heldPath, "held-path", "/slow?ms=200", "path of the requests on held connections; with --cluster, that of the probes by default")
 	f.DurationVar(&flags.options.Before, "before", flags.options.Before, "how long to watch before the fault")

@@ -16,7 +16,7 @@ import (
 func newStageCommand(o *cli.Options) *cobra.Command {
 	var (
 		nodes, on []string
-		vip       string
+		vip, like string
 		remove    bool
 	)
 	cmd := &cobra.Command{
@@ -36,6 +36,13 @@ func newStageCommand(o *cli.Options) *cobra.Command {
 			defer cancel()
 			if remove {
 				return live.RemoveStage(ctx, live.WithCertificate(o.Dir), nodes)
+			}
+			if like != "" {
+				listener, err := netip.ParseAddrPort(like)
+				if err != nil {
+					return usagef("--http3-like: %w", err)
+				}
+				return live.AddHTTP3(ctx, live.WithCertificate(o.Dir), nodes, listener)
 			}
 			address, err := netip.ParseAddr(vip)
 			if err != nil {
@@ -59,6 +66,7 @@ func newStageCommand(o *cli.Options) *cobra.Command {
 	f.StringArrayVar(&nodes, "node", nil, "control address of a node to ask, HOST:PORT; if repeated, any one of them is used (default this machine's node)")
 	f.StringVar(&vip, "vip", "", "address of the VIP for the drill's listener")
 	f.StringSliceVar(&on, "on", nil, "addresses of the machines that the servers run on")
+	f.StringVar(&like, "http3-like", "", "instead of servers: add an HTTP/3 listener that serves the same as the listener at ADDRESS:PORT")
 	f.BoolVar(&remove, "remove", false, "remove the drill's listener and pool")
 	return cmd
 }
