@@ -48,6 +48,7 @@ func (d *Draft) Config(vips []netip.Addr) (c config.Config, comments map[string]
 	}
 
 	d.connectHops()
+	d.settleHTTP3()
 	d.joinMachines()
 	comments = map[string][]string{"": d.Comments[""]}
 	if warning := AccessWarning(d.Entries); warning != "" {

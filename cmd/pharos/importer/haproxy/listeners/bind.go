@@ -22,22 +22,32 @@ type ports struct {
 	allBinds map[string]bool         // It caches the result of bound.
 }
 
-// binds returns what a frontend listens to. HAProxy 1.x also had the address behind the name of the
+// binds returns what a frontend listens to, by TCP and by QUIC. HAProxy 1.x also had the address behind the name of the
 // section.
-func (c *ports) binds(s *cfg.Section) []resolve.Bind {
-	var all []resolve.Bind
+func (c *ports) binds(s *cfg.Section) (all, quic []resolve.Bind) {
 	add := func(line *directive.Directive, addresses string, words []string) {
 		for address := range strings.SplitSeq(c.File.Expand(addresses), ",") {
 			if c.Links.BySocket[c.Links.SocketOf(address)].Line == line {
 				continue // See handoff and serveLinks.
+			}
+			kind, rest, _ := strings.Cut(address, "@")
+			overQUIC := rest != "" && strings.HasPrefix(kind, "quic")
+			if overQUIC {
+				address = rest
 			}
 			some, reason := resolve.AddressesOf(address)
 			switch {
 			case reason != "":
 				c.Account.Say(line, importer.Lost, reason)
 				continue
-			case len(all)+len(some) > resolve.MaxPorts:
+			case len(all)+len(quic)+len(some) > resolve.MaxPorts:
 				c.Account.Say(line, importer.Lost, fmt.Sprintf("a frontend can become %d listeners at most", resolve.MaxPorts))
+				continue
+			case overQUIC:
+				for _, b := range some {
+					b.Line, b.Words = line, words
+					quic = append(quic, b)
+				}
 				continue
 			}
 			note := ""
@@ -72,7 +82,7 @@ func (c *ports) binds(s *cfg.Section) []resolve.Bind {
 	for _, line := range s.OwnNamed("bind") {
 		add(line, line.Arg(1), line.From(2))
 	}
-	return all
+	return all, quic
 }
 
 const onlyLocal = "only programs on the nodes can reach this listener, and they must connect to the VIP"

@@ -3,6 +3,7 @@ package listeners_test
 import (
 	"testing"
 
+	"github.com/pharos-lb/pharos/cmd/pharos/importer"
 	"github.com/pharos-lb/pharos/cmd/pharos/importer/haproxy/haproxytest"
 )
 
@@ -66,4 +67,26 @@ func TestAProtocolThatPharosLacksIsLost(t *testing.T) {
 	haproxytest.CheckConversion(t, "listen a\nmode http\nbind :80 proto qmux\nserver s 192.0.2.1:80\n", "", "listener cannot speak the protocol qmux")
 	haproxytest.CheckConversion(t, "listen a\nmode http\nbind :80\nserver s 192.0.2.1:80 proto qmux\n", "", "cannot speak the protocol qmux to servers")
 	haproxytest.CheckConversion(t, "listen a\nmode http\nbind :80 proto h2\nserver s 192.0.2.1:80 proto h1\n", "", "")
+}
+
+func TestQUICBinds(t *testing.T) {
+	const tcp, quic = "bind :443 ssl crt a.pem\n", "bind quic4@:443 ssl crt a.pem"
+	haproxytest.CheckCases(t, []haproxytest.Case{
+		{Name: "both families", Rules: quic + " alpn h3\nbind quic6@:::443 ssl crt a.pem\n" + tcp, Has: "http3: true"},
+		{Name: "one line", Rules: "bind :443,quic4@:443 ssl crt a.pem", Has: "http3: true"},
+		{Name: "one address", Rules: tcp + "bind quic4@203.0.113.1:443 ssl crt a.pem", Has: "http3: true"},
+		{Name: "Alt-Svc", Rules: tcp + quic + "\nhttp-after-response add-header alt-svc 'h3=\":443\"; ma=60'", Note: importer.OwnAltSvc},
+		{Name: "Alt-Svc of another host", Rules: tcp + "http-response set-header alt-svc 'h3=\"b.example:443\"'", Has: "b.example:443"},
+		{Name: "tuning", Rules: "global\ntune.quic.retry-threshold 10", Note: importer.OwnQUIC},
+		{Name: "options", Rules: tcp + quic + " quic-force-retry", Note: "leaves out quic-force-retry"},
+		{Name: "turned off", Rules: tcp + quic + "\nglobal\nno-quic", Note: "turns QUIC off"},
+		{Name: "another port", Rules: tcp + "bind quic4@:8443 ssl crt a.pem", Lost: importer.NoTCPTwin},
+		{Name: "no TLS over TCP", Rules: "bind :443\n" + quic, Lost: importer.NoTCPTwin},
+		{Name: "another frontend", Rules: tcp + "default_backend a\nfrontend other\n" + quic, Lost: importer.NoTCPTwin},
+		{Name: "another certificate", Rules: tcp + "bind quic4@:443 ssl crt b.pem", Has: "http3: true", Lost: "a different crt"},
+		{Name: "another protocol", Rules: tcp + quic + " alpn hq-interop", Lost: "only HTTP/3"},
+		{Name: "PROXY headers", Rules: "bind :443 ssl crt a.pem accept-proxy\n" + quic, Lost: "must send a PROXY header"},
+		{Name: "early data", Rules: tcp + quic + " allow-0rtt", Has: "http3: true", Lost: importer.EarlyData},
+		{Name: "a refusal", Rules: tcp + quic + "\nquic-initial reject if { src 192.0.2.1 }", Lost: "same rules for TCP and QUIC"},
+	})
 }

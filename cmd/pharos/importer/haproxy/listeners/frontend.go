@@ -82,20 +82,24 @@ func (c *Converter) frontend(s *cfg.Section) {
 		}
 		return
 	}
-	binds := c.ports.byDestination(s, c.ports.binds(s))
+	binds, quic := c.ports.binds(s)
+	binds = c.ports.byDestination(s, binds)
 	if len(binds) == 0 {
 		c.Account.Say(s.Head, importer.NotNeeded, "this section has no port that clients could reach")
 		if s.Kind == "listen" && s.HasServers() {
 			c.pools.Pool(s, s.IsHTTP(), 0)
 		}
-		return
 	}
+	made := make([]*importer.Listener, len(binds))
 	for i, b := range binds {
 		name := s.Name
 		if i > 0 {
 			name = fmt.Sprintf("%s-%d", s.Name, b.Port)
 		}
-		c.listen(s, name, b)
+		made[i] = c.listen(s, name, b)
+	}
+	for _, b := range quic {
+		c.addHTTP3(b, binds, made)
 	}
 }
 

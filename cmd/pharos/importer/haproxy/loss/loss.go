@@ -115,7 +115,7 @@ var Unneeded = map[string]string{
 	"retry-on": "no HTTP request reaches this line, and Pharos retries a failed connection on another server", "redispatch": "Pharos tries another server if one fails",
 	"http-error": "no listener uses it", "http-after-response": Unreached, "block": Unreached, "max-session-srv-conns": pooled,
 	"compression algo-res": "use compress on a listener or route for gzip", "compression type-res": "use compress.types on a listener or route",
-	"anonkey": Process, "debug.counters": Process, "profiling.memory": Process, "stats-file": Statistics, "no-quic": "Pharos does not use QUIC",
+	"anonkey": Process, "debug.counters": Process, "profiling.memory": Process, "stats-file": Statistics, "no-quic": "listeners use QUIC only with http3",
 	"h2-workaround-bogus-websocket-clients": Process, "option spop-check": "no server has a health check", "option accept-unsafe-violations-in-http-response": byItself,
 	"monitor fail": "the section has no monitor-uri", "filter cache": "use cache on a route instead", "force-persist": "this section has no session persistence",
 }
@@ -128,8 +128,11 @@ const (
 	oldRefusal = "a route can replace a server's response based only on its status: use error_pages"
 )
 
+const sameForQUIC = "a listener has the same rules for TCP and QUIC: use its deny or client_limit"
+
 // Impossible has the nearest alternative of directives that have no counterpart.
 var Impossible = map[string]string{
+	"quic-initial reject": sameForQUIC, "quic-initial dgram-drop": sameForQUIC,
 	"filter": "Pharos has no filters: the closest route settings are cache, compress and auth.forward", "use-server": "a route selects a pool, not a server: create a pool with only this server",
 	"http-send-name-header": "Pharos sets headers before it chooses the server: give each server its own route and pool", "persist": "Pharos has no RDP cookie persistence: use balance source_hash",
 	"dispatch":   "dispatch is not converted: add the address to a pool as a server",
@@ -146,7 +149,7 @@ var Impossible = map[string]string{
 // The document has no keys for these options. The rest of the line works without them, but an operator may rely on them.
 var (
 	ignoredOfTLS     = []string{"no-tls-tickets", "ssl-max-ver", "no-tlsv13", "force-tlsv12", "curves", "ecdhe", "ciphersuites", "sigalgs", "client-sigalgs", "allow-0rtt"}
-	IgnoredOfBinds   = slices.Concat(ignoredOfTLS, []string{"maxconn", "mss", "tcp-ut", "tls-ticket-keys", "no-ca-names", "ocsp-update"})
+	IgnoredOfBinds   = slices.Concat(ignoredOfTLS, []string{"maxconn", "mss", "tcp-ut", "tls-ticket-keys", "no-ca-names", "ocsp-update", "quic-cc-algo", "quic-force-retry", "quic-socket"})
 	IgnoredOfServers = slices.Concat(ignoredOfTLS, []string{
 		"ssl-min-ver", "no-tlsv12", "force-tlsv13", "ciphers", "no-ssl-reuse", "minconn", "max-reuse", "pool-max-conn", "non-stick", "tcp-ut", "init-state",
 	})

@@ -93,6 +93,9 @@ func unsaid(d *directive.Directive) (importer.Outcome, string) {
 			return importer.NotNeeded, note
 		}
 	}
+	if strings.HasPrefix(words[0], "tune.quic.") {
+		return importer.NotNeeded, importer.OwnQUIC
+	}
 	for _, group := range []string{"tune.", "httpclient.", "harden.", "ocsp-update."} {
 		if strings.HasPrefix(words[0], group) {
 			return importer.NotNeeded, loss.Process

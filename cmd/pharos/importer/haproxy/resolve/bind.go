@@ -37,9 +37,6 @@ const MaxPorts = 1000
 // AddressesOf reads an address such as *:80, 192.0.2.1:80, :::80 or :8000-8010.
 func AddressesOf(s string) (all []Bind, reason string) {
 	if kind, rest, found := strings.Cut(s, "@"); found {
-		if strings.HasPrefix(kind, "quic") {
-			return nil, "Pharos does not support HTTP/3: clients use HTTP/2 or HTTP/1.1 instead"
-		}
 		if !slices.Contains(cfg.Families, kind) {
 			return nil, "Pharos listens only on VIPs, not on " + kind + "@"
 		}

@@ -135,8 +135,8 @@ func EditTo(how, name, value string, response bool) (Action, string, error) {
 		}
 		return Effect(func(c *Changes) { c.Host = value }), "", nil
 	case "alt-svc":
-		if response && how != "del" && strings.Contains(value, "h3") {
-			return Action{}, "Pharos does not support HTTP/3, so it must not be advertised", nil
+		if response && how != "del" && importer.AdvertisesHTTP3(name, value) {
+			return Action{}, importer.OwnAltSvc, nil
 		}
 	case "content-type":
 		if response && how == "add" {

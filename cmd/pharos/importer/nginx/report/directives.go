@@ -66,7 +66,7 @@ var notNeeded = []struct {
 		"server_names_hash_*", "types_hash_*", "variables_hash_*", "map_hash_*", "proxy_headers_hash_*", "open_file_cache*", "output_buffers", "read_ahead", "connection_pool_size",
 		"request_pool_size", "lingering_*", "client_header_buffer_size", "max_ranges", "http2_max_*", "http2_recv_*", "http2_chunk_size", "http2_idle_timeout",
 		"http2_body_preread_size", "http2_pool_size", "http2_streams_index_size", "subrequest_output_buffer_size", "working_directory", "google_perftools_profiles", "acceptex_read", "post_acceptex",
-		"epoll_events", "devpoll_*", "eventport_events", "kqueue_*", "iocp_threads", "send_lowat", "referer_hash_*", "proxy_socket_*", "proxy_send_lowat", "client_body_early_read", "max_errors", "ssl_object_cache_inheritable", "quic_*", "keepalive_requests", "keepalive_disable", "keepalive_time", "keepalive_min_timeout", "proxy_protocol_timeout", "preread_*",
+		"epoll_events", "devpoll_*", "eventport_events", "kqueue_*", "iocp_threads", "send_lowat", "referer_hash_*", "proxy_socket_*", "proxy_send_lowat", "client_body_early_read", "max_errors", "ssl_object_cache_inheritable", "keepalive_requests", "keepalive_disable", "keepalive_time", "keepalive_min_timeout", "proxy_protocol_timeout", "preread_*",
 	}},
 	{"Pharos streams bodies and does not store them on disk", []string{
 		"proxy_buffer*", "proxy_busy_buffers_size", "proxy_max_temp_file_size", "proxy_temp_*", "proxy_request_buffering", "client_body_buffer_size", "client_body_temp_path",
@@ -89,7 +89,10 @@ var notNeeded = []struct {
 	{"it refuses no handshake here", []string{"ssl_reject_handshake"}},
 	{"browsers do not require OCSP stapling; to staple a response, use certificates.ocsp", []string{"ssl_stapling", "ssl_stapling_verify", "ssl_stapling_responder"}},
 	{"Pharos offers HTTP/2 by default", []string{"http2"}},
-	{"Pharos has neither HTTP/3 nor server push, and clients work without them", []string{"http3*", "http2_push*"}},
+	{"the word quic in listen decides whether the listener gets http3", []string{"http3"}},
+	{"Pharos has no server push, and clients work without it", []string{"http2_push*", "http3_push*"}},
+	{"Pharos has no HTTP/0.9 over QUIC, which only interoperability tests use", []string{"http3_hq"}},
+	{importer.OwnQUIC, []string{"quic_*", "http3_max_*", "http3_stream_buffer_size"}},
 	{"each node re-resolves server names automatically (see pools.resolvers)", []string{"resolver*"}},
 	{"Pharos has built-in content types for files", []string{"types", "default_type", "charset*", "override_charset", "source_charset"}},
 	{"Pharos handles this automatically", []string{

@@ -49,7 +49,7 @@ type Listen struct {
 	port           uint16
 	SSL, isDefault bool
 	Proxy, UDP     bool
-	IPv6           bool
+	IPv6, quic     bool
 }
 
 // Label begins the names of the server's routes.
@@ -68,6 +68,10 @@ func newServer(c *Context, s *Scope) *Server {
 		l, last, why := parseListen(d)
 		if why != "" {
 			c.Say(d, importer.Lost, why)
+			continue
+		}
+		if l.quic && s.Value("http3") == "off" {
+			c.Say(d, importer.NotNeeded, "http3 is off")
 			continue
 		}
 		l.SSL = l.SSL || legacy
@@ -158,15 +162,21 @@ type Socket struct {
 	Servers []*Server
 	Default *Server // This default server gets the names that no server has.
 	IPv6    bool    // The server in first listens on IPv6.
+	HTTP3   bool    // A server listens to the port by QUIC too.
 }
 
 // Sockets reads the server blocks, and returns what they listen to, in the order of the file.
 func (c *Context) Sockets() []*Socket {
 	var all []*Socket
+	var servers []*Server
 	for _, d := range c.block.All("server") {
 		c.Say(d, importer.Converted, "")
 		v := newServer(c, NewScope(d, c.block))
+		servers = append(servers, v)
 		for _, l := range v.listens {
+			if l.quic {
+				continue
+			}
 			i := slices.IndexFunc(all, func(s *Socket) bool { return s.Bind == l.bind && s.Port == l.port && s.UDP == l.UDP })
 			if i < 0 {
 				i = len(all)
@@ -184,7 +194,31 @@ func (c *Context) Sockets() []*Socket {
 			}
 		}
 	}
+	for _, v := range servers {
+		v.addHTTP3(all)
+	}
 	return all
+}
+
+// addHTTP3 marks the sockets with TLS whose port the server also listens to by QUIC.
+func (v *Server) addHTTP3(sockets []*Socket) {
+	public := func(bind string) bool { a, err := netip.ParseAddr(bind); return err == nil && !a.IsLoopback() }
+	for _, l := range v.listens {
+		if !l.quic {
+			continue
+		}
+		v.Context.Spend(l.From.At, len(sockets)/16)
+		found := false
+		for _, s := range sockets {
+			overlaps := s.Bind == l.bind || s.Bind == "" && public(l.bind) || l.bind == "" && public(s.Bind)
+			if overlaps && s.Port == l.port && s.Listen.SSL && v.Up.Name() != "stream" && slices.Contains(s.Servers, v) {
+				s.HTTP3, found = true, true
+			}
+		}
+		if !found {
+			v.Context.Say(l.From, importer.Lost, importer.NoTCPTwin)
+		}
+	}
 }
 
 // NoUnixSocket is the note for a listen that cannot move to the VIP.
@@ -211,7 +245,7 @@ func parseListen(d *directive.Directive) (l Listen, last uint16, why string) {
 		case word == "udp":
 			l.UDP = true
 		case word == "quic", word == "http3":
-			return l, 0, "Pharos does not support HTTP/3: clients use HTTP/2"
+			l.quic = true
 		}
 	}
 	if strings.HasPrefix(where, "unix:") {

@@ -62,6 +62,9 @@ func (c *Headers) addedHeaders(at *resolve.Scope, p request.Place, status int, a
 		case slices.Contains(header.Reserved, strings.ToLower(d.Arg(1))):
 			c.Say(d, importer.NotNeeded, "Pharos sets this header itself")
 			continue
+		case importer.AdvertisesHTTP3(d.Arg(1), d.Arg(2)):
+			c.Say(d, importer.NotNeeded, importer.OwnAltSvc)
+			continue
 		case status >= 400 && d.Arg(3) != "always":
 			c.Say(d, importer.Converted, "")
 			continue
@@ -244,6 +247,8 @@ func (c *Headers) moreFields(at *resolve.Scope, p request.Place) []moreField {
 			}
 			text, ok := p.Vars.ForField().Text(header.InOneLine(value))
 			switch {
+			case importer.AdvertisesHTTP3(name, value):
+				c.Say(d, importer.NotNeeded, importer.OwnAltSvc)
 			case !ok:
 				c.Say(d, importer.Lost, text+" has no equivalent in headers")
 			case slices.Contains(header.Reserved, strings.ToLower(name)):

@@ -97,7 +97,7 @@ func (c *Converter) addListener(socket *resolve.Socket) *importer.Listener {
 	l.RouteOrder = config.RouteOrderListed
 	l.UTF8Targets = true // nginx accepts them, and curl sends them.
 	if socket.Listen.SSL {
-		l.Protocol, l.TLS = config.ProtocolHTTPS, c.SSL.ForListener(socket)
+		l.Protocol, l.TLS, l.HTTP3 = config.ProtocolHTTPS, c.SSL.ForListener(socket), socket.HTTP3
 	}
 	c.Loopbacks.Note(l, socket)
 	return l
