@@ -95,6 +95,8 @@ bin/kubernetes:
 	@lab/deps.sh kubernetes
 bin/peers: | deps-bench
 	@lab/images/debian-root.sh unstable $(CURDIR)/$@ haproxy nginx-light libnginx-mod-stream libnginx-mod-http-brotli-filter
+bin/curl: | deps-test
+	@lab/images/debian-root.sh unstable $(CURDIR)/$@ curl
 bin/router-trixie: | deps-test
 	@lab/images/debian-root.sh trixie $(CURDIR)/$@
 bin/debian-%: | deps-test

@@ -55,7 +55,8 @@ func sandboxed(t *testing.T, test func()) {
 		self, "-test.v", "-test.run=^"+t.Name()+"$", "-test.timeout="+flag.Lookup("test.timeout").Value.String())
 	cmd.Env = []string{
 		"PATH=/run/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/run/home", "TMPDIR=" + t.TempDir(),
-		"PHAROS_BIN=" + build(t, false), "PHAROS_ROUTER_FROM=" + routerFrom(),
+		"PHAROS_BIN=" + build(t, false), "PHAROS_ROUTER_FROM=" + routerFrom(), "PHAROS_CURL_FROM=" + curlFrom(),
+		"PHAROS_REQUIRE_ROOT=" + os.Getenv("PHAROS_REQUIRE_ROOT"),
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	runtime.LockOSThread() // the signal comes when the thread ends that has started the process

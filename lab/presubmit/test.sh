@@ -59,7 +59,7 @@ with_race() (
 without_race() { CGO_ENABLED=0 GOGC=800 GOMEMLIMIT=2GiB run "$1" -timeout 60m "${@:2}"; }
 in_labs() {
 	CGO_ENABLED=0 FORMAT=testname PHAROS_BIN=$bin/pharos PHAROS_ROUTER_FROM=$bin/router-trixie PHAROS_LINKCACHE=$bin/linkcache \
-		PHAROS_KUBERNETES=$bin/kubernetes run "$1" -timeout 60m "${@:2}" ./lab/endtoend
+		PHAROS_KUBERNETES=$bin/kubernetes PHAROS_CURL_FROM=$bin/curl run "$1" -timeout 60m "${@:2}" ./lab/endtoend
 }
 
 timed() {
@@ -93,7 +93,7 @@ all) # Labs wait half of the time. The tests without time limits, and the TARGET
 	prepare
 	trap summary EXIT
 	make --no-print-directory bin/tofu
-	make --no-print-directory bin/router-trixie bin/peers bin/kubernetes &
+	make --no-print-directory bin/router-trixie bin/peers bin/curl bin/kubernetes &
 	downloads=$!
 	trap 'wait; summary' EXIT
 	timed
