@@ -95,7 +95,7 @@ func serverTLS(l Listener, held *tls.Store) (*cryptotls.Config, error) {
 func (d *draft) frontend(pools map[string]*pool.Pool, before *frontend.Frontend, seed *shed.Seed, shared zones) *frontend.Frontend {
 	s := &frontend.Frontend{
 		Owner: d.listener.Owner, Table: d.table, Facts: d.facts, TLS: d.tls, HTTP: d.listener.HTTP, AcceptProxy: d.listener.AcceptProxy,
-		Sources: d.sources, Revoked: d.revoked, Unrouted: d.listener.Unrouted, RefusesDirect: d.listener.RefusesDirect,
+		Sources: d.sources, Revoked: d.revoked, Unrouted: d.listener.Unrouted, RefusesDirect: d.listener.RefusesDirect, HTTP3: d.listener.HTTP3,
 	}
 	s.UnroutedChecks, s.UnroutedRefusalIndex = checksOf(s.Unrouted), pipeline.RefusalIndex(s.Unrouted)
 	s.HTTP.Secure, s.HTTP.Paths = d.tls != nil, d.listener.Access.Normalization

@@ -29,6 +29,8 @@ import (
 type Frontend struct {
 	// Owner may see the connections, and the requests that no route takes. Empty: the platform.
 	Owner string
+	// HTTP3 says that the listener also serves HTTP/3.
+	HTTP3 bool
 	// Pool serves requests that match no route. If it is nil, they are answered with
 	// 404.
 	Pool *pool.Pool

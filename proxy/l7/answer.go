@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/pharos-lb/pharos/proxy/l7/accept"
 	"github.com/pharos-lb/pharos/proxy/l7/reply"
 	"github.com/pharos-lb/pharos/proxy/l7/transform"
 	"github.com/pharos-lb/pharos/proxy/pool"
@@ -244,8 +245,8 @@ func (a *answer) fieldsOut(res *http1.Response) []http1.Field {
 		if len(h.HSTS) > 0 && !edits.Drops(nameHSTS) {
 			out = append(out, http1.Field{Name: nameHSTS, Value: h.HSTS})
 		}
-		if len(h.AltSvc) > 0 && !edits.Drops(reply.AltSvc) {
-			out = append(out, http1.Field{Name: reply.AltSvc, Value: h.AltSvc})
+		if len(h.AltSvc) > 0 && !edits.Drops(nameAltSvc) {
+			out = x.offerHTTP3(http1.Without(out, nameAltSvc)) // A server's own offer is about the server's ports.
 		}
 		if h.Via != "" && !edits.Drops(nameVia) {
 			w.viaText = http1.AppendVia(w.viaText[:0], h.Via, res.Minor, res.HTTP2)
@@ -267,10 +268,21 @@ func (a *answer) fieldsOut(res *http1.Response) []http1.Field {
 	return out
 }
 
+// offerHTTP3 adds the listener's Alt-Svc to the fields of a response, unless they have one. It names a port of the
+// client's host. So it would be wrong if the client has connected to a proxy in front, or to another listener.
+func (x *exchange) offerHTTP3(fields []http1.Field) []http1.Field {
+	offer := x.frontend.HTTP.AltSvc
+	if len(offer) == 0 || x.request.reported || x.request.client != x.peer.Addr() || x.port != nil || accept.Introduced(x.front) {
+		return fields
+	}
+	return http1.AppendMissing(fields, []http1.Field{{Name: nameAltSvc, Value: offer}})
+}
+
 var (
-	nameDate = []byte("Date")
-	nameVia  = []byte("Via")
-	nameHSTS = []byte("Strict-Transport-Security")
+	nameAltSvc = []byte("Alt-Svc")
+	nameDate   = []byte("Date")
+	nameVia    = []byte("Via")
+	nameHSTS   = []byte("Strict-Transport-Security")
 )
 
 // appendHead appends a response's head in HTTP/1.1.

@@ -426,6 +426,8 @@ func (s *session) leave() {
 func (s *session) expired() {
 	switch {
 	case s.gone:
+	case s.overQUIC():
+		s.m.wire.GoAway()
 	case s.m != nil && s.phase != lingering:
 		s.m.sendAway(false)
 		s.linger()

@@ -3,10 +3,14 @@ package l7
 import (
 	"net/netip"
 
+	"github.com/pharos-lb/pharos/proxy/frontend"
 	"github.com/pharos-lb/pharos/proxy/l7/h3"
 	"github.com/pharos-lb/pharos/proxy/wire/http1"
 	"github.com/pharos-lb/pharos/proxy/wire/http2"
 )
+
+// These are the protocols as logs and servers see them.
+const http2Name, http3Name = "HTTP/2.0", "HTTP/3.0"
 
 // muxSession is a client connection of HTTP/2 or HTTP/3, and handles its streams.
 type muxSession struct {
@@ -31,7 +35,7 @@ type multiplexer interface {
 func (s *session) beginHTTP2() {
 	config := http2.ServerConfig(s.l.Frontend().HTTP.Limits)
 	config.Strikes = s.w.floods.Count(s.peer().Addr(), s.w.loop.Now())
-	m := &muxSession{w: s.w, s: s, protocol: "HTTP/2.0"}
+	m := &muxSession{w: s.w, s: s, protocol: http2Name}
 	m.h2 = http2.NewServerConn(s.w.shared2, s.conn, &config, m)
 	s.m, m.wire = m, m.h2
 	s.phase = awaitHead
@@ -58,10 +62,7 @@ func (m *muxSession) after(err *http2.Error) {
 	switch {
 	case s.gone:
 	case err != nil:
-		// A trusted proxy carries many clients, so its connection is not closed because of one bad client.
-		if (err == http2.ErrResets || err == http2.ErrProvoked) && !s.l.Frontend().HTTP.Trusts(s.peer().Addr()) {
-			m.w.floods.Add(s.peer().Addr(), m.w.loop.Now())
-		}
+		m.Flooded(err)
 		if err.Code == http2.EnhanceYourCalm {
 			s.lingered = maxLinger - floodLinger
 		}
@@ -71,6 +72,15 @@ func (m *muxSession) after(err *http2.Error) {
 		s.linger() // after a close, frames that are still on their way would make the kernel reset the connection
 	case len(m.streams) == 0 && !s.timer.Armed():
 		m.w.loop.Arm(&s.timer, s.l.Frontend().HTTP.Idle)
+	}
+}
+
+// Flooded gives the client's next connections smaller budgets, if err says that it has abused streams. A trusted proxy
+// carries many clients, so it is not punished for one of them.
+func (m *muxSession) Flooded(err *http2.Error) {
+	peer := m.s.peer().Addr()
+	if (err == http2.ErrResets || err == http2.ErrProvoked) && !m.s.l.Frontend().HTTP.Trusts(peer) {
+		m.w.floods.Add(peer, m.w.loop.Now())
 	}
 }
 
@@ -116,17 +126,17 @@ func (m *muxSession) Refused(err *http2.Error) {
 func (m *muxSession) Request(hs *http2.Stream, req *http2.Request, end bool) {
 	t := m.w.takeStream()
 	hs.User = t
-	m.begin(t, hs, req, end)
+	m.begin(t, hs, m.s.peer(), req, end)
 }
 
 // begin starts the exchange of a new stream.
-func (m *muxSession) begin(t *stream, hs wireStream, req *http2.Request, end bool) {
+func (m *muxSession) begin(t *stream, hs wireStream, peer netip.AddrPort, req *http2.Request, end bool) {
 	m.w.loop.Disarm(&m.s.timer)
 	t.m, t.hs, t.index = m, hs, len(m.streams)
 	m.streams = append(m.streams, t)
 	t.isHead = string(req.Method) == "HEAD"
 	t.whole = end
-	t.x.w, t.x.l, t.x.down, t.x.peer = m.w, m.s.l, t, m.s.peer()
+	t.x.w, t.x.l, t.x.down, t.x.peer = m.w, m.s.l, t, peer
 	t.x.front, t.x.local, t.x.port = m.s.conn, netip.AddrPort{}, m.s.slot.Port
 	r := &m.w.request
 	r.Make(req.Method, req.Path, req.Authority, req.Fields, req.ContentLength, end, req.Continue)
@@ -166,18 +176,46 @@ func (m *muxSession) Writable(hs *http2.Stream) {
 
 // beginHTTP3 makes the session serve a QUIC connection.
 func (s *session) beginHTTP3(c *h3.Conn) {
-	s.m = &muxSession{w: s.w, s: s, wire: c, protocol: "HTTP/3.0"}
-	c.Serve(quicSession{s.m}, &s.w.codec3, &s.l.Frontend().HTTP)
+	s.m = &muxSession{w: s.w, s: s, wire: c, protocol: http3Name}
+	c.Serve(&quicSession{s.m, c, s.peer()}, s.w.floods.Count(s.peer().Addr(), s.w.loop.Now()))
 }
 
-// quicSession implements [h3.Handler].
-type quicSession struct{ *muxSession }
+// overQUIC reports whether the client speaks HTTP/3. Such a connection closes itself once its responses have arrived.
+func (s *session) overQUIC() bool { return s.m != nil && s.m.h2 == nil }
 
-func (m quicSession) Request(hs *h3.Stream, req *http2.Request, end bool) {
+// quicSession implements [h3.Handler].
+type quicSession struct {
+	*muxSession
+	conn *h3.Conn
+	peer netip.AddrPort // has passed the listener's lists and limits
+}
+
+func (m *quicSession) Settings() *frontend.HTTP { return &m.s.l.Frontend().HTTP }
+
+func (m *quicSession) Request(hs *h3.Stream, req *http2.Request, end bool) {
+	if peer := m.conn.Peer(); peer != m.peer && !m.migrate(peer) {
+		m.s.dismiss()
+		return
+	}
+	if !m.s.l.Frontend().HTTP3 { // A later configuration has turned it off.
+		m.sendAway(false)
+	}
 	m.s.active = m.w.loop.Now()
 	t := m.w.takeStream()
 	hs.Attach(quicStream{t})
-	m.begin(t, hs, req, end)
+	m.begin(t, hs, m.peer, req, end)
+}
+
+// migrate reports whether the client may continue at its new address.
+func (m *quicSession) migrate(to netip.AddrPort) bool {
+	s := m.s
+	if to.Addr() != m.peer.Addr() && !m.w.gate.Readmit(s.l, to, &s.slot) {
+		return false
+	}
+	// Connections to servers that have named the old address in a PROXY header are kept by the identity of s.conn.
+	m.w.idle.dropPrivate(s.conn)
+	s.conn, m.peer = &struct{ *h3.Conn }{m.conn}, to
+	return true
 }
 
 // quicStream implements [h3.Receiver].

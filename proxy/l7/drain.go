@@ -149,6 +149,13 @@ func (s *Server) AwaitDelivery(ctx context.Context) {
 	s.awaitData(ctx)
 	overdue := time.After(closesWithin)
 	for _, l := range s.loops {
+		for s.workers[l].shared3.Closing() {
+			select {
+			case <-time.After(time.Millisecond):
+			case <-overdue:
+				return
+			}
+		}
 		closed := make(chan struct{})
 		if l.Post(func() { l.AfterCloses(func() { close(closed) }) }) {
 			select {

@@ -43,6 +43,11 @@ func (s *session) closeIdleIf(chosen func(since time.Duration) bool) {
 	if s.l.Probe || s.phase != awaitHead || s.m != nil && len(s.m.streams) > 0 || s.conn.Pending() > 0 || !chosen(s.active) {
 		return
 	}
+	if s.overQUIC() {
+		s.phase = lingering
+		s.conn.Close()
+		return
+	}
 	if s.m != nil {
 		s.m.wire.GoAway()
 		s.m.wire.GoAway() // This one names the last stream, so the client may repeat a request that is on its way.

@@ -128,4 +128,4 @@ func (r *request) serverName() string {
 }
 
 // multiplexed reports whether the client speaks HTTP/2 or HTTP/3, which have trailers and can reset one stream.
-func (r *request) multiplexed() bool { return r.spoken == "HTTP/2.0" || r.spoken == "HTTP/3.0" }
+func (r *request) multiplexed() bool { return r.spoken == http2Name || r.spoken == http3Name }

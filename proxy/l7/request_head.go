@@ -125,7 +125,12 @@ func appendRequestHead(dst []byte, v *view, p *headChanges) []byte {
 	}
 	if h.Via != "" {
 		dst = append(dst, "Via: "...)
-		dst = append(http1.AppendVia(dst, h.Via, req.Minor, req.HTTP2), '\r', '\n')
+		if v.x.request.spoken == http3Name {
+			dst = append(append(dst, "3.0 "...), h.Via...)
+		} else {
+			dst = http1.AppendVia(dst, h.Via, req.Minor, req.HTTP2)
+		}
+		dst = append(dst, '\r', '\n')
 	}
 	if len(edits) > 0 {
 		dst = dst[:own+len(edits.DropLines(dst[own:]))]

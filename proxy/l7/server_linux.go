@@ -159,7 +159,8 @@ func (s *Server) Adopt(fd int, handler func(loop.Loop, loop.Conn) loop.Handler) 
 // AdoptQUIC serves HTTP/3 on a connection whose handshake is complete.
 func (s *Server) AdoptQUIC(l *listener.Listener, c *quic.Conn) {
 	s.opening.Add(1) // A drain must not miss a connection that is on its way to a loop.
-	h3.Adopt(s.loops[s.adopted.Add(1)%uint32(len(s.loops))], c, l.Frontend(), func(on loop.Loop, c loop.Conn) loop.Handler {
+	next := s.loops[s.adopted.Add(1)%uint32(len(s.loops))]
+	h3.Adopt(next, &s.workers[next].shared3, c, l.Frontend(), func(on loop.Loop, c loop.Conn) loop.Handler {
 		defer s.opening.Add(-1)
 		return s.workers[on].gate.Accept(l, nil, c)
 	})

@@ -22,7 +22,6 @@ import (
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/wire/http1"
 	"github.com/pharos-lb/pharos/proxy/wire/http2"
-	"github.com/pharos-lb/pharos/proxy/wire/http3"
 )
 
 // shared is what the workers of one server share.
@@ -58,7 +57,7 @@ type worker struct {
 	tls          *tlsconn.Loop
 	streams      []*stream // to be used again
 	shared2      *http2.Shared
-	codec3       http3.Codec
+	shared3      h3.Shared
 	floods       shed.Floods
 	spareEffects []*effects  // to be used again
 	bodies       loop.Spares // These buffers hold the beginnings of large uploads.

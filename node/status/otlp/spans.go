@@ -130,10 +130,11 @@ func scheme(secure bool) string {
 
 // version returns the version of a protocol such as HTTP/2.0 as the conventions write it.
 func version(protocol string) string {
-	if v := strings.TrimPrefix(protocol, "HTTP/"); v != "2.0" {
-		return v
+	v := strings.TrimPrefix(protocol, "HTTP/")
+	if v == "2.0" || v == "3.0" {
+		return v[:1]
 	}
-	return "2"
+	return v
 }
 
 // portOf returns the port that a client has asked for.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/loop"
+	"github.com/pharos-lb/pharos/proxy/loop/tlsconn"
 	"github.com/pharos-lb/pharos/proxy/wire/proxyproto"
 )
 
@@ -66,6 +67,14 @@ func Unwrapped(c loop.Conn) loop.Conn {
 		return r.Conn
 	}
 	return c
+}
+
+// Introduced reports whether a PROXY header has named the client of a TLS connection.
+func Introduced(c loop.Conn) (ok bool) {
+	if secure, is := c.(*tlsconn.Conn); is {
+		_, ok = secure.Transport().(*proxiedConn)
+	}
+	return ok
 }
 
 // Data implements [loop.Handler].

@@ -26,8 +26,7 @@ const (
 // from the client's limits, since the address may be forged. It may be called on any goroutine.
 func Foresee(l *listener.Listener, peer netip.Addr, now time.Duration) Refusal {
 	at := l.Frontend()
-	// QUIC has no PROXY header. Without one, all clients of a proxy in front would have its address and its trust.
-	if at.Introduces(peer) || at.Bypasses(peer) || !allows(l, at, peer) {
+	if !allowsQUIC(l, peer) {
 		return NotAllowed
 	}
 	if o := at.Openings; o != nil {
@@ -39,6 +38,33 @@ func Foresee(l *listener.Listener, peer netip.Addr, now time.Duration) Refusal {
 		return TooManyConnections
 	}
 	return Admitted
+}
+
+// allowsQUIC refuses the sources of PROXY headers too, since QUIC has none. All clients of such a proxy would have its
+// address and its trust.
+func allowsQUIC(l *listener.Listener, peer netip.Addr) bool {
+	at := l.Frontend()
+	return !at.Introduces(peer) && !at.Bypasses(peer) && allows(l, at, peer)
+}
+
+// Readmit applies the lists and the connection limit to the new address of a QUIC client that has migrated, and moves
+// its slot there. If it reports false, the caller must end the connection.
+func (g *Gate) Readmit(l *listener.Listener, peer netip.AddrPort, slot *Slot) bool {
+	if !allowsQUIC(l, peer.Addr()) {
+		g.Count(l, peer, NotAllowed)
+		return false
+	}
+	slot.Release()
+	*slot = Slot{}
+	if limiter := l.Frontend().Clients; limiter != nil {
+		place, ok := limiter.Acquire(peer.Addr())
+		if !ok {
+			g.Count(l, peer, TooManyConnections)
+			return false
+		}
+		slot.of, slot.place = limiter, place
+	}
+	return true
 }
 
 // Count counts a refused connection, and logs it if its peer is not allowed.

@@ -8,54 +8,62 @@ import (
 	"crypto/x509"
 	"net"
 	"net/netip"
-	"time"
+	"sync/atomic"
 
 	"github.com/quic-go/quic-go"
 
 	"github.com/pharos-lb/pharos/proxy/frontend"
 	"github.com/pharos-lb/pharos/proxy/loop"
-	"github.com/pharos-lb/pharos/proxy/wire/http1"
 	"github.com/pharos-lb/pharos/proxy/wire/http2"
 	"github.com/pharos-lb/pharos/proxy/wire/http3"
 )
 
 // Handler gets the requests of a connection.
 type Handler interface {
-	// Request begins a request, and must call s.Attach. end says that it has no body. req is valid only during the call.
+	// Request begins a request, and must call s.Attach or abort the connection. end says that it has no body. req is
+	// valid only during the call.
 	Request(s *Stream, req *http2.Request, end bool)
 	// Refused is called when the connection itself has answered or reset a request.
 	Refused(err *http2.Error)
+	// Flooded is called when the connection ends because the client has caused too much useless work.
+	Flooded(err *http2.Error)
+	// Settings returns the listener's current limits and timeouts.
+	Settings() *frontend.HTTP
 }
+
+// Shared is what the connections of one loop share.
+type Shared struct {
+	codec   http3.Codec
+	closing atomic.Int64
+}
+
+// Closing reports whether a client has yet to be told that its connection has ended. It may be called on any goroutine.
+func (s *Shared) Closing() bool { return s.closing.Load() > 0 }
 
 // Conn is a QUIC connection whose handshake is complete. It is a [loop.Conn] without a byte stream of its own, so that
 // the limits, drains and lists of connections apply to it as to any other.
 type Conn struct {
-	loop  loop.Loop
-	quic  *quic.Conn
-	owner loop.Handler // learns of the end
+	loop   loop.Loop
+	shared *Shared
+	quic   *quic.Conn
+	owner  loop.Handler // learns of the end; nil: it knows
 
 	state     tls.ConnectionState
 	chains    [][]*x509.Certificate
 	certError int
 
-	handler Handler
-	codec   *http3.Codec
-	limits  http1.Limits
-	header  time.Duration // how long the head of a request may take
+	handler Handler // nil: the connection has not been admitted
 	control *quic.SendStream
 	streams map[*Stream]struct{} // those that are still read or written
-	next    quic.StreamID        // the ID after the highest one seen
-
-	goAways  int        // after the first, streams are still served; after the second, new ones are not
-	settling loop.Timer // runs while a leaving connection has no stream
-	sent     uint64     // the packets that had been sent when settling was armed
-	closed   bool       // the owner and the handler get no more calls
+	next    quic.StreamID        // the ID after the highest one that is served
+	budgets http2.Budgets
+	leaving departure
+	ended   bool // no stream is served any more
 }
 
 // Adopt passes a connection to a loop, on which accept makes its owner. It may be called on any goroutine.
-func Adopt(l loop.Loop, q *quic.Conn, at *frontend.Frontend, accept frontend.Accept) {
-	c := &Conn{loop: l, quic: q, state: q.ConnectionState().TLS, streams: map[*Stream]struct{}{}}
-	c.settling.Fire = c.settled
+func Adopt(l loop.Loop, shared *Shared, q *quic.Conn, at *frontend.Frontend, accept frontend.Accept) {
+	c := &Conn{loop: l, shared: shared, quic: q, state: q.ConnectionState().TLS, streams: map[*Stream]struct{}{}}
 	if at.Examine != nil {
 		if c.chains, c.certError = at.Examine(c.state); c.certError == 0 {
 			c.state.VerifiedChains = c.chains
@@ -68,85 +76,81 @@ func Adopt(l loop.Loop, q *quic.Conn, at *frontend.Frontend, accept frontend.Acc
 	context.AfterFunc(q.Context(), func() { l.Post(c.lost) })
 }
 
-// Serve begins to accept requests. codec is shared by the loop's connections.
-func (c *Conn) Serve(h Handler, codec *http3.Codec, settings *frontend.HTTP) {
-	c.handler, c.codec, c.limits, c.header = h, codec, settings.Limits, settings.Header
+// Serve begins to accept requests. strikes is as in [http2.Config].
+func (c *Conn) Serve(h Handler, strikes int) {
+	c.handler, c.budgets = h, http2.NewBudgets(strikes)
 	control, err := c.quic.OpenUniStream()
-	if err != nil || control.TryWriteAll(http3.AppendPreface(nil)) != nil { // RFC 9114 section 6.2 requires room for both.
+	if err != nil { // RFC 9114 section 6.2 requires the client to allow it.
 		c.fail(http3.StreamCreationError)
 		return
 	}
 	c.control = control
+	control.SetPriority(0, false)
+	c.tell(http3.AppendPreface(nil))
 	go c.acceptRequests()
 	go c.acceptUnidirectional()
 }
 
-// GoAway begins a graceful shutdown (RFC 9114 section 5.2). The first call tells the client to send no more requests,
-// and the second also refuses those that are on their way. The connection closes itself after its last response.
-func (c *Conn) GoAway() {
-	if c.goAways < 2 && c.control != nil {
-		id := [...]uint64{http3.MaxStreamID, uint64(c.next)}[c.goAways]
-		_ = c.control.TryWriteAll(http3.AppendGoAway(nil, id)) // Without flow control credit, the client learns it from the close.
-		c.goAways++
-	}
-	c.settle()
-}
-
-// quiet is how long a leaving connection must have sent nothing before it is closed. A close discards what the client
-// has not acknowledged, which quic-go does not tell. But it would have sent that again.
-const quiet = time.Second
-
-// settle closes a leaving connection once it has no stream, and its data has arrived.
-func (c *Conn) settle() {
-	if (c.goAways > 0 || c.closed) && len(c.streams) == 0 && !c.settling.Armed() && c.quic.Context().Err() == nil {
-		stats := c.quic.ConnectionStats()
-		c.sent = stats.PacketsSent
-		c.loop.Arm(&c.settling, quiet+4*stats.SmoothedRTT)
+// tell writes to the control stream. That never waits: quic-go buffers one packet, even without flow control credit,
+// and all frames of the stream are shorter than that.
+func (c *Conn) tell(frame []byte) {
+	if _, err := c.control.Write(frame); err != nil {
+		c.end(http3.ClosedCriticalStream)
 	}
 }
 
-func (c *Conn) settled() {
-	if len(c.streams) == 0 && c.quic.ConnectionStats().PacketsSent == c.sent {
-		c.end(http3.NoError)
-		return
+// count charges an event to the client's budgets, and ends the connection if one is used up.
+func (c *Conn) count(e http2.Event) {
+	if err := c.budgets.Count(e, c.loop.Now()); err != nil && !c.ended {
+		c.handler.Flooded(err)
+		c.fail(http3.ExcessiveLoad)
 	}
-	c.settle()
 }
 
 // end closes the QUIC connection at once. quic-go waits for the connection's goroutine, which the loop must not.
 func (c *Conn) end(code http3.Code) {
-	go func() { _ = c.quic.CloseWithError(quic.ApplicationErrorCode(code), "") }()
+	if c.ended {
+		return
+	}
+	c.ended = true
+	c.shared.closing.Add(1)
+	go func() {
+		defer c.shared.closing.Add(-1)
+		_ = c.quic.CloseWithError(quic.ApplicationErrorCode(code), "")
+	}()
 }
 
 // fail ends the connection because of the client's error. The owner learns of it in a later callback.
 func (c *Conn) fail(code http3.Code) {
 	c.end(code)
+	c.abortStreams()
+}
+
+func (c *Conn) abortStreams() {
 	for s := range c.streams {
-		s.broken()
+		s.abort(http3.RequestCancelled)
 	}
 }
 
 // lost is called when the QUIC connection has ended.
 func (c *Conn) lost() {
-	c.loop.Disarm(&c.settling)
-	for s := range c.streams {
-		s.broken()
-	}
-	if !c.closed {
-		c.closed = true
+	c.ended = true
+	c.loop.Disarm(&c.leaving.timer)
+	c.abortStreams()
+	if c.owner != nil {
 		c.owner.Closed(context.Cause(c.quic.Context()))
 	}
 }
 
-// Close implements [loop.Conn]. Responses that were written completely are still delivered.
+// Close implements [loop.Conn]. It refuses further requests, and completes the others. Unlike a socket, the connection
+// needs its process until then. So the owner is still told of the end, and should count the connection until that.
 func (c *Conn) Close() {
-	c.closed = true
-	if c.handler == nil { // It was not admitted.
+	if c.handler == nil {
 		c.end(http3.ExcessiveLoad)
 		return
 	}
 	c.GoAway()
-	c.GoAway()
+	c.announce(refusing)
 }
 
 // Reset implements [loop.Conn].
@@ -154,18 +158,15 @@ func (c *Conn) Reset() { c.Close() }
 
 // Abort implements [loop.Conn].
 func (c *Conn) Abort() {
-	c.closed = true
+	c.owner = nil
+	if c.handler != nil && len(c.streams) == 0 {
+		c.end(http3.NoError)
+	}
 	c.end(http3.RequestCancelled)
 }
 
-// Closed resets the streams whose responses are incomplete. Their receivers have given them up.
-func (c *Conn) Closed() {
-	for s := range c.streams {
-		if !s.out.ended {
-			s.cancel(http3.RequestCancelled)
-		}
-	}
-}
+// Closed says that the receivers have given up their streams.
+func (c *Conn) Closed() { c.abortStreams() }
 
 // Finished is always false, since the connection closes itself.
 func (c *Conn) Finished() bool { return false }
@@ -195,6 +196,9 @@ func addressOf(a net.Addr) netip.AddrPort {
 	p := a.(*net.UDPAddr).AddrPort()
 	return netip.AddrPortFrom(p.Addr().Unmap(), p.Port())
 }
+
+// QUIC returns the underlying connection, for the memory budget.
+func (c *Conn) QUIC() *quic.Conn { return c.quic }
 
 // ConnectionState returns the results of the TLS handshake.
 func (c *Conn) ConnectionState() tls.ConnectionState { return c.state }

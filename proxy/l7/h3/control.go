@@ -2,48 +2,45 @@ package h3
 
 import (
 	"context"
-	"io"
-	"sync/atomic"
 
 	"github.com/quic-go/quic-go"
-	"github.com/quic-go/quic-go/quicvarint"
 
+	"github.com/pharos-lb/pharos/proxy/loop"
+	"github.com/pharos-lb/pharos/proxy/wire/http2"
 	"github.com/pharos-lb/pharos/proxy/wire/http3"
 )
 
-// acceptUnidirectional reads the client's unidirectional streams (RFC 9114 section 6.2). They never concern the loop.
+// acceptUnidirectional accepts the client's unidirectional streams (RFC 9114 section 6.2).
 func (c *Conn) acceptUnidirectional() {
-	var opened [http3.DecoderStream + 1]atomic.Bool
+	opened := new(http3.Opened)
 	for {
 		s, err := c.quic.AcceptUniStream(context.Background())
 		if err != nil {
 			return
 		}
-		go func() {
-			switch kind, err := quicvarint.Read(quicvarint.NewReader(s)); {
-			case err != nil:
-			case kind > http3.DecoderStream:
-				s.CancelRead(quic.StreamErrorCode(http3.StreamCreationError))
-			case kind == http3.PushStream || opened[kind].Swap(true):
-				c.end(http3.StreamCreationError)
-			case kind == http3.ControlStream:
-				c.end(readControl(s))
-			}
-			// Without a dynamic table, QPACK's streams carry nothing of use. Flow control bounds what is left unread.
-		}()
+		go c.readUnidirectional(s, &http3.Unidirectional{Opened: opened})
 	}
 }
 
-// readControl returns the code with which the connection ends.
-func readControl(s io.Reader) http3.Code {
-	var control http3.Control
-	for buf := make([]byte, 128); ; {
+// readUnidirectional waits for the loop after each read, so that a client cannot fill the loop's queue.
+func (c *Conn) readUnidirectional(s *quic.ReceiveStream, u *http3.Unidirectional) {
+	for buf, more := make([]byte, 128), true; more; {
 		n, err := s.Read(buf)
-		if code := control.Feed(buf[:n]); code != 0 {
-			return code
-		}
-		if err != nil {
-			return http3.ClosedCriticalStream
-		}
+		more = false
+		loop.Call(c.loop, func() {
+			frames, code := u.Feed(buf[:n], err != nil)
+			for range frames {
+				c.count(http2.Overhead)
+			}
+			switch {
+			case code != 0:
+				c.fail(code)
+			case u.Ignored() || err != nil:
+				s.CancelRead(quic.StreamErrorCode(http3.StreamCreationError))
+				c.count(http2.Provoked)
+			default:
+				more = !c.ended
+			}
+		})
 	}
 }

@@ -94,13 +94,13 @@ func (s *Stream) received() {
 	switch {
 	case s.in.ended:
 	case err != nil && err != io.EOF:
-		s.broken()
+		s.broken(err)
 	case buffer != nil:
 		s.parse(buffer[:n], err == io.EOF)
 	}
-	if s.in.phase == awaitHead && !s.in.ended && !s.late.Armed() {
-		s.late.Fire = func() { s.refuse(errLate) }
-		s.conn.loop.Arm(&s.late, s.conn.header)
+	if s.in.phase == awaitHead && !s.in.ended && !s.timer.Armed() {
+		s.timer.Fire = func() { s.refuse(errLate) }
+		s.conn.loop.Arm(&s.timer, s.conn.handler.Settings().Header)
 	}
 	s.Consume(0)
 }
@@ -117,7 +117,6 @@ func (s *Stream) Consume(n int) {
 // endInput ends the request's direction.
 func (s *Stream) endInput() {
 	s.in.ended, s.in.section = true, nil
-	s.conn.loop.Disarm(&s.late)
 	if s.reader.more != nil {
 		close(s.reader.more)
 	}

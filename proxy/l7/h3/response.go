@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/pharos-lb/pharos/proxy/wire/http1"
+	"github.com/pharos-lb/pharos/proxy/wire/http2"
 	"github.com/pharos-lb/pharos/proxy/wire/http3"
 )
 
@@ -20,8 +21,9 @@ var writeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 type outgoing struct {
 	queued  []byte
 	home    *[]byte // where queued came from; nil: nothing is queued
-	direct  int     // the bytes that were written without a goroutine
+	size    int64   // the bytes that were passed to quic-go
 	writing int     // the bytes that a goroutine is writing
+	begun   bool    // the final head is queued or written
 	wanted  bool    // the receiver waits for Writable
 	ended   bool    // all of the response is queued or written
 	closed  bool    // quic-go has all of it, or it was reset
@@ -52,7 +54,7 @@ func (s *Stream) WriteInformational(status int, fields []http1.Field) {
 // WriteHeaders queues the head of a response. end says that it has no body.
 func (s *Stream) WriteHeaders(status int, fields []http1.Field, end bool) {
 	if o := &s.out; !o.ended {
-		o.queued = s.conn.codec.AppendHeaders(o.queue(), status, fields)
+		o.queued, o.begun = s.conn.shared.codec.AppendHeaders(o.queue(), status, fields), o.begun || status >= 200
 		if o.ended = end; end {
 			s.Flush()
 		}
@@ -85,7 +87,7 @@ func (s *Stream) Flush() {
 	}
 	if o.home != nil {
 		b := o.take()
-		if o.direct += len(*b); o.direct > maxDirect || o.wanted || s.quic.TryWriteAll(*b) != nil {
+		if o.size += int64(len(*b)); o.size > maxDirect || o.wanted || s.quic.TryWriteAll(*b) != nil {
 			o.writing = max(len(*b), 1)
 			go s.write(b)
 			return
@@ -95,24 +97,30 @@ func (s *Stream) Flush() {
 	if o.ended {
 		s.closeOutput()
 		_ = s.quic.Close() // It fails only if the client has reset the stream.
+		c := s.conn
+		c.leaving.responded(c.loop.Now(), o.size, c.handler.Settings().Exchange)
+		c.count(http2.Completed)
 		s.leave()
 	}
 }
 
-// write waits until quic-go has made packets of b.
+// write waits until quic-go has made packets of b. Without a limiter, it would keep the last bytes in a buffer, where
+// they could wait for the client's window unnoticed.
 func (s *Stream) write(b *[]byte) {
-	_, err := s.quic.Write(*b)
+	_, err := s.quic.WriteWithLimit(*b, func(allowed int) int { return allowed })
 	writeBuffers.Put(b)
 	s.conn.loop.Post(func() {
 		o := &s.out
 		if o.writing = 0; err != nil {
-			s.broken()
+			s.broken(err)
 			return
 		}
 		wanted := o.wanted
 		o.wanted = false
 		if s.Flush(); wanted && s.receiver != nil {
 			s.receiver.Writable()
+		} else if s.receiver == nil {
+			s.Detach() // The client has made progress.
 		}
 	})
 }

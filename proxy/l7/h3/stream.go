@@ -2,6 +2,7 @@ package h3
 
 import (
 	"context"
+	"errors"
 
 	"github.com/quic-go/quic-go"
 
@@ -27,22 +28,25 @@ type Stream struct {
 	quic     *quic.Stream
 	receiver Receiver
 	unwatch  func() bool // stops waiting for the client's STOP_SENDING
-	late     loop.Timer  // runs while the head of the request is incomplete
+	timer    loop.Timer  // runs while no receiver watches the stream: before its head, and after Detach
 
 	reader reader
 	in     incoming
 	out    outgoing
 }
 
-// open adds a new stream to its connection, and reports whether it is served.
-func (s *Stream) open() bool {
-	c, id := s.conn, s.quic.StreamID()
-	if c.closed || c.goAways == 2 && id >= c.next {
+// open adds a new stream to its connection, or refuses it.
+func (s *Stream) open() {
+	c := s.conn
+	if c.ended || c.leaving.stage == refusing {
 		s.cancel(http3.RequestRejected)
-		return false
+		c.count(http2.Provoked)
+		return
 	}
-	c.streams[s], c.next = struct{}{}, max(c.next, id+4)
-	return true
+	c.streams[s], c.next = struct{}{}, s.quic.StreamID()+4
+	if c.leaving.timer.Armed() {
+		c.announce(warned)
+	}
 }
 
 // Attach sets the receiver of the stream's events.
@@ -51,19 +55,31 @@ func (s *Stream) Attach(r Receiver) {
 	s.unwatch = context.AfterFunc(s.quic.Context(), func() { s.conn.loop.Post(s.stopped) })
 }
 
-// Detach ends the calls of the receiver.
-func (s *Stream) Detach() { s.receiver = nil }
+// Detach ends the calls of the receiver. What is queued is still sent, unless the client stops taking it.
+func (s *Stream) Detach() {
+	if s.receiver = nil; !s.out.closed {
+		s.timer.Fire = func() { s.cancel(http3.RequestCancelled) }
+		s.conn.loop.Arm(&s.timer, s.conn.handler.Settings().Exchange)
+	}
+}
 
 // stopped is called when the client no longer wants the response.
 func (s *Stream) stopped() {
 	if !s.out.closed {
-		s.broken()
+		s.broken(context.Cause(s.quic.Context()))
 	}
 }
 
-// broken aborts the stream, and tells the receiver.
-func (s *Stream) broken() { s.abort(http3.RequestCancelled) }
+// broken aborts a stream that quic-go has given up with err.
+func (s *Stream) broken(err error) {
+	unanswered := !s.out.closed && !s.out.begun
+	s.abort(http3.RequestCancelled)
+	if _, reset := errors.AsType[*quic.StreamError](err); reset && unanswered {
+		s.conn.count(http2.Abandoned)
+	}
+}
 
+// abort resets the stream, and tells the receiver.
 func (s *Stream) abort(code http3.Code) {
 	s.cancel(code)
 	if r := s.receiver; r != nil {
@@ -104,6 +120,6 @@ func (s *Stream) stopReading(code http3.Code) {
 func (s *Stream) leave() {
 	if s.in.ended && s.out.closed {
 		delete(s.conn.streams, s)
-		s.conn.settle()
+		s.conn.loop.Disarm(&s.timer)
 	}
 }

@@ -30,9 +30,6 @@ var (
 	nameHSTS = []byte("Strict-Transport-Security")
 )
 
-// AltSvc is the name of the header that offers HTTP/3.
-var AltSvc = []byte("Alt-Svc")
-
 // Phrase returns the text of a status. Two statuses have newer names in RFC 9110 than in net/http.
 func Phrase(status int) string {
 	switch status {
@@ -51,9 +48,6 @@ func (b *Builder) New(status int, h *frontend.HTTP) *step.Answer {
 	a.Fields = append(a.Fields, http1.Field{Name: nameDate, Value: b.Date()})
 	if len(h.HSTS) > 0 {
 		a.Fields = append(a.Fields, http1.Field{Name: nameHSTS, Value: h.HSTS})
-	}
-	if len(h.AltSvc) > 0 {
-		a.Fields = append(a.Fields, http1.Field{Name: AltSvc, Value: h.AltSvc})
 	}
 	return a
 }

@@ -252,6 +252,9 @@ func (c *Conn) Abort() {
 // Peer implements [eventLoop.Conn].
 func (c *Conn) Peer() netip.AddrPort { return c.raw.Peer() }
 
+// Transport returns the connection below TLS.
+func (c *Conn) Transport() loop.Conn { return c.raw }
+
 // Queued implements [eventLoop.Queuer].
 func (c *Conn) Queued() int { return loop.Queued(c.raw) }
 

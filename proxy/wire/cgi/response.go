@@ -17,8 +17,8 @@ var ErrStatus = errors.New("the Status of the response is not a number from 200 
 //
 // Output that begins with a status line keeps its head. uWSGI answers that way, and so may a script (section 5).
 func AppendResponse(dst, output []byte) ([]byte, error) {
-	if rest, found := bytes.CutPrefix(output, []byte("HTTP/2.0")); found { // uWSGI repeats SERVER_PROTOCOL.
-		return append(append(dst, "HTTP/1.1"...), rest...), nil
+	if bytes.HasPrefix(output, []byte("HTTP/2.0")) || bytes.HasPrefix(output, []byte("HTTP/3.0")) { // uWSGI repeats SERVER_PROTOCOL.
+		return append(append(dst, "HTTP/1.1"...), output[len("HTTP/1.1"):]...), nil
 	}
 	if bytes.HasPrefix(output, []byte("HTTP/1.")) {
 		return append(dst, output...), nil

@@ -196,7 +196,7 @@ type message struct {
 	Fields []Field
 	// Minor is the minor version: 0 or 1.
 	Minor int
-	// HTTP2 is true if the message was received by HTTP/2 and converted.
+	// HTTP2 is true if the message was received by HTTP/2 or HTTP/3, and converted.
 	HTTP2 bool
 	// KeepAlive reports whether the sender allows another message on the
 	// connection (RFC 9112 section 9.3).

@@ -127,3 +127,43 @@ func (f *floodLimits) doom(err *Error) {
 		f.doomed = err
 	}
 }
+
+// Budgets applies the same limits to a client of HTTP/3.
+type Budgets struct{ f floodLimits }
+
+// NewBudgets returns full budgets. strikes is as in [Config].
+func NewBudgets(strikes int) Budgets { return Budgets{newFloodLimits(strikes)} }
+
+// Event is something that uses or refills a budget.
+type Event uint8
+
+// The events.
+const (
+	Opened    Event = iota // a valid request has begun
+	Progress               // a DATA frame has carried data
+	Completed              // a response has ended
+	Abandoned              // the client has reset a stream before its response began
+	Provoked               // a stream had to be refused or reset
+	Overhead               // a frame had no useful content
+)
+
+// Count counts an event, and returns the error with which the connection must end, or nil. Only the last three events
+// can cause one.
+func (b *Budgets) Count(e Event, now time.Duration) *Error {
+	f := &b.f
+	switch f.now = now; e {
+	case Opened:
+		f.nowhere.earn(4)
+	case Progress:
+		f.nowhere.earn(1)
+	case Completed:
+		f.resets.earn(1)
+	case Abandoned:
+		f.peerReset()
+	case Provoked:
+		f.provoked()
+	case Overhead:
+		f.overhead()
+	}
+	return f.doomed
+}

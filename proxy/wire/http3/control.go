@@ -1,38 +1,83 @@
 package http3
 
-import "github.com/quic-go/quic-go/quicvarint"
+import (
+	"bytes"
+
+	"github.com/quic-go/quic-go/quicvarint"
+)
 
 // maxSettings limits a SETTINGS frame. Browsers send less than 100 bytes.
 const maxSettings = 1024
 
-// Control checks a client's control stream (RFC 9114 section 6.2.1). A server without push or a dynamic table needs none of its values.
-type Control struct {
-	parser   Parser
-	begun    bool
-	settings []byte
+// Opened has the types of the unidirectional streams that a client has opened, and may open only once.
+type Opened [DecoderStream + 1]bool
+
+// Unidirectional checks one of a client's unidirectional streams (RFC 9114 section 6.2). A server without push or a
+// dynamic table needs none of their values.
+type Unidirectional struct {
+	Opened *Opened // shared by the streams of a connection
+
+	kind  uint64
+	typed bool   // kind has arrived
+	held  []byte // the incomplete type, or SETTINGS
+
+	parser Parser
+	begun  bool // SETTINGS has arrived
 }
 
-// Feed takes the next bytes after the stream's type. It returns the code with which the connection must end, or 0.
-func (c *Control) Feed(b []byte) Code {
-	for piece, b, ok := c.parser.Next(b); ok; piece, b, ok = c.parser.Next(b) {
-		switch {
-		case !c.begun && piece.Type != Settings:
-			return MissingSettings
-		case !c.begun:
-			if uint64(len(c.settings)+len(piece.Payload))+piece.Left > maxSettings {
-				return ExcessiveLoad
-			}
-			c.settings = append(c.settings, piece.Payload...)
-			if c.begun = piece.Left == 0; c.begun {
-				if code := checkSettings(c.settings); code != 0 {
-					return code
-				}
-			}
-		case piece.Type != GoAway && piece.Type != MaxPushID && piece.Type != CancelPush && !piece.Type.Extension():
-			return FrameUnexpected
+// Ignored reports whether the stream has an unknown type, and need not be read.
+func (u *Unidirectional) Ignored() bool { return u.typed && u.kind > DecoderStream }
+
+// Feed takes the next bytes of the stream. last says that it has ended or was reset. Feed returns the number of frames
+// or other pieces that it has seen, and the code with which the connection must end, or 0.
+func (u *Unidirectional) Feed(b []byte, last bool) (pieces int, code Code) {
+	if !u.typed {
+		u.held = append(u.held, b...)
+		kind, n, err := quicvarint.Parse(u.held)
+		if err != nil {
+			return 0, 0
+		}
+		if u.kind, u.typed, u.held, b = kind, true, nil, u.held[n:]; u.Ignored() {
+			return 0, 0
+		}
+		if kind == PushStream || u.Opened[kind] {
+			return 0, StreamCreationError
+		}
+		u.Opened[kind] = true
+	}
+	switch pieces = 1; u.kind {
+	case ControlStream:
+		pieces, code = u.control(b)
+	case EncoderStream:
+		if len(bytes.TrimLeft(b, "\x20")) > 0 { // It may only set the table's capacity to 0 (RFC 9204 section 4.3.1).
+			code = EncoderStreamError
 		}
 	}
-	return 0
+	if code == 0 && last && !u.Ignored() {
+		code = ClosedCriticalStream
+	}
+	return pieces, code
+}
+
+// control checks the frames of the control stream (section 6.2.1).
+func (u *Unidirectional) control(b []byte) (pieces int, code Code) {
+	for piece, b, ok := u.parser.Next(b); ok && code == 0; piece, b, ok = u.parser.Next(b) {
+		switch pieces++; {
+		case !u.begun && piece.Type != Settings:
+			code = MissingSettings
+		case !u.begun && uint64(len(u.held)+len(piece.Payload))+piece.Left > maxSettings:
+			code = ExcessiveLoad
+		case !u.begun:
+			if u.held = append(u.held, piece.Payload...); piece.Left == 0 {
+				code, u.begun, u.held = checkSettings(u.held), true, nil
+			}
+		case piece.Type == CancelPush: // No push was promised (section 7.2.3).
+			code = IDError
+		case piece.Type != GoAway && piece.Type != MaxPushID && !piece.Type.Extension():
+			code = FrameUnexpected
+		}
+	}
+	return pieces, code
 }
 
 // checkSettings refuses repeated settings, and those of HTTP/2 (section 7.2.4).

@@ -20,6 +20,7 @@ const (
 	FrameUnexpected      Code = 0x105
 	FrameError           Code = 0x106
 	ExcessiveLoad        Code = 0x107
+	IDError              Code = 0x108
 	SettingsError        Code = 0x109
 	MissingSettings      Code = 0x10a
 	RequestRejected      Code = 0x10b
@@ -27,6 +28,7 @@ const (
 	RequestIncomplete    Code = 0x10d
 	MessageError         Code = 0x10e
 	DecompressionFailed  Code = 0x200
+	EncoderStreamError   Code = 0x201
 )
 
 func (c Code) Error() string { return fmt.Sprintf("HTTP/3 error %#x", uint64(c)) }
@@ -62,7 +64,6 @@ const MaxStreamID = 1<<62 - 4
 type Piece struct {
 	Type    FrameType
 	Payload []byte
-	First   bool   // the frame begins with this piece
 	Left    uint64 // the bytes of the frame that follow
 }
 
@@ -79,7 +80,7 @@ func (p *Parser) Next(b []byte) (piece Piece, rest []byte, ok bool) {
 	if len(b) == 0 {
 		return piece, nil, false
 	}
-	if piece.First = p.left == 0; piece.First {
+	if p.left == 0 {
 		header := p.header[:p.held+copy(p.header[p.held:], b)]
 		frame, n, noType := quicvarint.Parse(header)
 		length, m, noLength := quicvarint.Parse(header[n:])
