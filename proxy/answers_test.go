@@ -39,8 +39,9 @@ func TestTextsOfTheConfigurationAreCompressed(t *testing.T) {
 		{Name: "server", Match: route.Rule{Path: "/server", PathKind: route.Exact}, Steps: paged, Targets: []Target{{Pool: "web", Weight: 1}}},
 	}
 	p := start(t, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
-		c.Transport.(*http.Transport).DisableCompression = true
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
+		_, disableCompression := settingsOf(c)
+		*disableCompression = true
 		get := func(method, path, accept string) (*http.Response, string) {
 			r, err := http.NewRequestWithContext(t.Context(), method, "https://"+listening(p)+path, http.NoBody)
 			if err != nil {
@@ -96,7 +97,7 @@ func TestARouteClosesTheConnection(t *testing.T) {
 	config := oneHTTPS(t, func(http.ResponseWriter, *http.Request) {})
 	config.Listeners[0].Routes = []Route{{Name: "closed", Match: route.Rule{Path: "/closed", PathKind: route.Exact}, Steps: []step.Step{&step.Respond{Status: 444, Close: true}}}}
 	p := start(t, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		for path, served := range map[string]bool{"/": true, "/closed": false} {
 			for range 2 {
 				res, err := c.Get("https://" + listening(p) + path)
@@ -126,7 +127,7 @@ func TestARouteHasItsOwnPageForFailures(t *testing.T) {
 		{Name: "server", Match: route.Rule{Path: "/server", PathKind: route.Exact}, Steps: own, Targets: []Target{{Pool: "web", Weight: 1}}},
 	}
 	p := start(t, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		for _, who := range []string{"route", "server", "listener"} {
 			if status, body := get(t, c, "https://"+listening(p)+"/"+who); status != http.StatusServiceUnavailable || body != who {
 				t.Errorf("/%s: %d %q", who, status, body)
@@ -156,7 +157,7 @@ func TestAPageHasItsOwnStatusAndFields(t *testing.T) {
 		to("/server", "web", ofServers),
 	}
 	p := start(t, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		for path, want := range map[string]string{
 			"/listener": "200 OK [max-age=200] page", "/route": "404 Not Found [max-age=404] page",
 			"/plain": "503 Service Unavailable [no-store] plain", "/server": "410 Gone [max-age=410] page",
@@ -178,14 +179,14 @@ func TestAListenerLimitsNewConnectionsAndNotTheirRequests(t *testing.T) {
 	config := oneHTTPS(t, named("web"))
 	config.Listeners[0].Openings = &shed.ClientConfig{Rate: 0.001, Burst: 2, PrefixV6: 64}
 	p := start(t, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		for range 3 {
 			if status, _ := get(t, c, "https://"+listening(p)+"/"); status != http.StatusOK {
 				t.Errorf("status %d", status)
 			}
 		}
 	})
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		if res, err := c.Get("https://" + listening(p) + "/"); err == nil {
 			_ = res.Body.Close()
 			t.Error("a third connection was served")

@@ -58,7 +58,7 @@ func TestEveryResponseHasTheRenewedSession(t *testing.T) {
 		})
 	}
 	p := start(t, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		c.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 		for _, tt := range tests {
 			res, err := c.Post("https://"+listening(p)+tt.path, "application"+tt.path, http.NoBody)

@@ -61,7 +61,7 @@ func TestUsersWithPasswords(t *testing.T) {
 	config.Listeners[0].HTTP.Identity = []string{"X-User"}
 	out := new(lockedBuffer)
 	p := startWith(t, Options{AccessLog: accesslog.New(out)}, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		get := func(path, name, password string) (status int, body, challenge string) {
 			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+listening(p)+path, http.NoBody)
 			if err != nil {
@@ -205,7 +205,7 @@ func TestAnotherServerKnowsTheUsers(t *testing.T) {
 	})
 	config.Listeners[0].Unrouted = []step.Step{auth.NewForward(model.ForwardAuth{URL: "http://" + judge.String() + "/verify", Timeout: patience, Headers: []string{"X-User"}}, "X-User")}
 	p := start(t, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		c.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 		for _, tt := range []struct {
 			session, want string
@@ -286,7 +286,7 @@ func TestUsersWithTokens(t *testing.T) {
 	config := oneHTTPS(t, telling)
 	config.Listeners[0].Unrouted = []step.Step{auth.NewJWT(model.JWTAuth{Keys: "http://" + keys.String(), Claim: "sub"}, "X-User")}
 	p := start(t, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		var all sync.WaitGroup
 		for i := range 8 {
 			name := fmt.Sprint("user", i)

@@ -27,9 +27,9 @@ func TestLongBodiesKeepToTheirBandwidth(t *testing.T) {
 	}, nil)))
 	config.Listeners[0].Steps, config.Listeners[0].Routes = []step.Step{&step.Bandwidth{Rate: rate}}, ofFiles.Listeners[0].Routes
 	startOnEngines(t, func(t *testing.T, run func(*testing.T, Config) *Proxy) {
-		p := run(t, config)
+		p := run(t, withHTTP3(t, config))
 		var all sync.WaitGroup
-		for _, c := range []*http.Client{client(t), client2(t)} {
+		for _, c := range clients(t, p) {
 			for _, path := range slices.Repeat([]string{"/f/5", "/server"}, 2) {
 				all.Go(func() {
 					began := time.Now()

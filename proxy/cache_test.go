@@ -37,7 +37,7 @@ func TestACacheNeverConfusesUsers(t *testing.T) {
 			_, _ = io.WriteString(w, page(user))
 		}
 	})
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		config.Listeners[0].Steps = []step.Step{
 			steptest.Step("compress: {encodings: [gzip], types: [text/*], min_size: 100}"),
 			&cache.Step{MaxSize: 10 << 20, MaxObject: 1 << 20, Store: cache.NewStore(10 << 20)},
@@ -118,7 +118,7 @@ func TestAPurgeBeforeTheServerAnswers(t *testing.T) {
 		w.Header().Set("Cache-Control", "max-age=600")
 		fmt.Fprint(w, now)
 	})
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		version.Store(0)
 		store := cache.NewStore(10 << 20)
 		config.Listeners[0].Steps = []step.Step{&cache.Step{MaxSize: 10 << 20, MaxObject: 1 << 20, Store: store}}
@@ -173,7 +173,7 @@ func TestACacheAsksAgainAndOutlivesItsServer(t *testing.T) {
 	})
 	config.Listeners[0].Steps = []step.Step{&cache.Step{MaxSize: 10 << 20, MaxObject: 1 << 20, Store: cache.NewStore(10 << 20)}}
 	p := start(t, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		down.Store(false)
 		get := func() string {
 			res, err := c.Get("https://" + listening(p) + "/")
@@ -219,7 +219,7 @@ func TestACacheServesStaleRangesAndForgetsWhatIsWritten(t *testing.T) {
 		}
 		fmt.Fprint(w, long, now)
 	})
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		version.Store(0)
 		config.Listeners[0].Steps = []step.Step{
 			&step.Reverse{Host: "inner"},

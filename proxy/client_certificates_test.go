@@ -159,10 +159,10 @@ func TestARevokedClientIsRefusedOnItsOldConnection(t *testing.T) {
 	config.Listeners[0].TLS.ClientAuth, config.Listeners[0].TLS.ClientCA = tls.OptionalClientCrt, ca.pem()
 	config.Listeners[0].Revoked = revoked.Config{PEM: ca.list()}
 	p := start(t, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		ca.apply(p, config)
-		tr := c.Transport.(*http.Transport)
-		tr.TLSClientConfig.Certificates = []cryptotls.Certificate{alice}
+		options, _ := settingsOf(c)
+		options.Certificates = []cryptotls.Certificate{alice}
 		get := func() string {
 			res, err := c.Get("https://" + listening(p) + "/")
 			if err != nil {
@@ -179,11 +179,11 @@ func TestARevokedClientIsRefusedOnItsOldConnection(t *testing.T) {
 		if got := get(); got != "403 Forbidden" {
 			t.Errorf("a revoked certificate on an old connection: %s", got)
 		}
-		tr.CloseIdleConnections()
+		c.CloseIdleConnections()
 		if got := get(); got != "no answer" {
 			t.Errorf("a revoked certificate on a new connection: %s", got)
 		}
-		tr.TLSClientConfig.Certificates = nil
+		options.Certificates = nil
 		if got := get(); got != "200 OK" {
 			t.Errorf("no certificate where none is required: %s", got)
 		}
@@ -199,8 +199,8 @@ func TestRoutesForSomeCertificates(t *testing.T) {
 		Steps: []step.Step{auth.NewCertificates(model.CertificateAuth{CommonNames: []string{"ali*"}}, "X-User")},
 	}}
 	p := start(t, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
-		tr := c.Transport.(*http.Transport)
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
+		options, _ := settingsOf(c)
 		for _, tt := range []struct {
 			shown []cryptotls.Certificate
 			path  string
@@ -211,8 +211,8 @@ func TestRoutesForSomeCertificates(t *testing.T) {
 			{[]cryptotls.Certificate{ca.person("bob")}, "/admin", "403 "},
 			{[]cryptotls.Certificate{ca.person("alice")}, "/admin", "200 alice"},
 		} {
-			tr.CloseIdleConnections()
-			tr.TLSClientConfig.Certificates = tt.shown
+			c.CloseIdleConnections()
+			options.Certificates = tt.shown
 			res, err := c.Get("https://" + listening(p) + tt.path)
 			if err != nil {
 				t.Fatal(err)

@@ -27,17 +27,6 @@ func compressing(t *testing.T, h http.HandlerFunc) Config {
 // page is what a user gets: it is long, and nobody else's.
 func page(user string) string { return strings.Repeat("This is for "+user+" alone.\n", 5000) }
 
-// bothProtocols runs f with clients of HTTP/1.1 and of HTTP/2.
-func bothProtocols(t *testing.T, config Config, f func(t *testing.T, c *http.Client)) {
-	for _, protocol := range []string{"HTTP/1.1", "HTTP/2.0"} {
-		t.Run(protocol, func(t *testing.T) {
-			tr := &http.Transport{TLSClientConfig: trusting(config), ForceAttemptHTTP2: protocol == "HTTP/2.0"}
-			defer tr.CloseIdleConnections()
-			f(t, &http.Client{Transport: tr, Timeout: patience})
-		})
-	}
-}
-
 func TestManyUsersGetTheirOwnPageCompressed(t *testing.T) {
 	config := compressing(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/plain")
@@ -45,7 +34,7 @@ func TestManyUsersGetTheirOwnPageCompressed(t *testing.T) {
 		_, _ = io.WriteString(w, page(r.URL.Path))
 	})
 	p := start(t, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		var users sync.WaitGroup
 		for i := range 20 {
 			users.Go(func() {
@@ -107,7 +96,7 @@ func TestCompressionFollowsTheFieldsOfARoute(t *testing.T) {
 	}
 	l.Steps = nil
 	p := start(t, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		for i, tt := range tests {
 			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, fmt.Sprint("https://", listening(p), "/", i), http.NoBody)
 			if err != nil {
@@ -144,7 +133,7 @@ func TestEventsAreNotHeldBackToBeCompressed(t *testing.T) {
 		}
 	})
 	p := start(t, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+listening(p)+"/", http.NoBody)
 		if err != nil {
 			t.Fatal(err)

@@ -83,10 +83,10 @@ func TestManyUsersGetTheirOwnFiles(t *testing.T) {
 		}
 	}
 	p := start(t, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) { check(t, c, "https://"+listening(p)) })
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) { check(t, c, "https://"+listening(p)) })
 	clear := config
 	clear.Listeners = append([]Listener(nil), config.Listeners...)
-	clear.Listeners[0].Protocol, clear.Listeners[0].TLS = HTTP, nil
+	clear.Listeners[0].Protocol, clear.Listeners[0].TLS, clear.Listeners[0].HTTP3 = HTTP, nil, false
 	plain := start(t, clear)
 	t.Run("sent by the system", func(t *testing.T) {
 		tr := &http.Transport{}
@@ -108,7 +108,7 @@ func TestAServerGetsWhatNoFileIsFor(t *testing.T) {
 	l.Routes = []Route{{Name: "app", Targets: []Target{{Pool: l.Pool, Weight: 1}}, Steps: []step.Step{steptest.Step("pool: app, files: {index: none, root: " + dir + "}")}}}
 	l.Pool = ""
 	p := start(t, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		for path, want := range map[string]string{"/a.css": "style", "/cart?id=4": "GET /cart?id=4 ", "/": "GET / "} {
 			if status, body := get(t, c, "https://"+listening(p)+path); status != 200 || body != want {
 				t.Errorf("%s: %d %q, want %q", path, status, body, want)

@@ -101,8 +101,9 @@ func TestBodiesPassAGatewayWhole(t *testing.T) {
 	eachGateway(t, func(t *testing.T, protocol step.GatewayProtocol) {
 		config := application(t, protocol)
 		eachEngine(t, func(t *testing.T, options Options) {
-			address := "http://" + listening(startWith(t, options, config))
-			for _, c := range []*http.Client{client(t), client2(t)} {
+			p := startWith(t, options, withHTTP3(t, config))
+			address := "http://" + listening(p)
+			for _, c := range clients(t, p) {
 				for _, n := range []int{0, 1, 65535, 65536, len(upload)} {
 					// net/http knows no length of a MultiReader, so it sends none.
 					for _, body := range []io.Reader{bytes.NewReader(upload[:n]), io.MultiReader(bytes.NewReader(upload[:n]))} {

@@ -61,7 +61,7 @@ func oneHTTPS(t *testing.T, h http.HandlerFunc) Config {
 	c := oneListener(HTTPS, backend.Server{Name: "a", Address: webServer(t, h), Weight: 1})
 	c.Certificates = []tls.Certificate{selfSigned(t, "web", "web.example", year)}
 	c.TicketKeys = []tls.TicketKey{{ID: "one", Key: [32]byte{1}, Encrypt: true}}
-	c.Listeners[0].TLS = &tls.ServerConfig{Certificates: []string{"web"}}
+	c.Listeners[0].TLS, c.Listeners[0].HTTP3 = &tls.ServerConfig{Certificates: []string{"web"}}, true
 	return c
 }
 
@@ -79,32 +79,27 @@ func TestHTTPS(t *testing.T) {
 	})
 	config.Listeners[0].HTTP.HSTS = []byte("max-age=300")
 	p := start(t, config)
-	for _, protocol := range []string{"HTTP/1.1", "HTTP/2.0"} {
-		t.Run(protocol, func(t *testing.T) {
-			tr := &http.Transport{TLSClientConfig: trusting(config), ForceAttemptHTTP2: protocol == "HTTP/2.0"}
-			defer tr.CloseIdleConnections()
-			c := &http.Client{Transport: tr, Timeout: patience}
-			var all sync.WaitGroup
-			for i := range 20 {
-				all.Go(func() {
-					res, err := c.Post("https://"+listening(p)+"/", "", strings.NewReader(strings.Repeat("x", i*10000)))
-					if err != nil {
-						t.Error(err)
-						return
-					}
-					defer func() { _ = res.Body.Close() }()
-					b, err := io.ReadAll(res.Body)
-					if want := fmt.Sprintf("https %d", i*10000); err != nil || string(b) != want || res.Proto != protocol {
-						t.Errorf("%s: %q (%v), want %q", res.Proto, b, err, want)
-					}
-					if res.Header.Get("Strict-Transport-Security") != "max-age=300" {
-						t.Error("HSTS is not sent")
-					}
-				})
-			}
-			all.Wait()
-		})
-	}
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
+		var all sync.WaitGroup
+		for i := range 20 {
+			all.Go(func() {
+				res, err := c.Post("https://"+listening(p)+"/", "", strings.NewReader(strings.Repeat("x", i*10000)))
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				defer func() { _ = res.Body.Close() }()
+				b, err := io.ReadAll(res.Body)
+				if want := fmt.Sprintf("https %d", i*10000); err != nil || string(b) != want || !strings.HasSuffix(t.Name(), res.Proto) {
+					t.Errorf("%s: %q (%v), want %q", res.Proto, b, err, want)
+				}
+				if res.Header.Get("Strict-Transport-Security") != "max-age=300" {
+					t.Error("HSTS is not sent")
+				}
+			})
+		}
+		all.Wait()
+	})
 }
 
 // A TLS session of one node resumes on another one, also after the first node

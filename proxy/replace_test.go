@@ -43,7 +43,7 @@ func TestTextsInResponsesAreReplaced(t *testing.T) {
 		}
 	})
 	changed := strings.ReplaceAll(line, "http://old.example/", "https://www.example.com/")
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		config.Listeners[0].Steps = []step.Step{
 			steptest.Steps(`rewrite: {response_body: {replace: [{from: "http://old.example/", to: "https://www.example.com/"}]}}`)[1],
 			steptest.Step("compress: {encodings: [gzip], types: [text/*], min_size: 1000}"),

@@ -67,7 +67,7 @@ func (a *authenticated) Request(r step.Request) step.Result {
 	}}
 }
 
-// One step serves clients of HTTP/1.1 and HTTP/2, and servers of either.
+// One step serves clients and servers of all versions.
 func TestStepsForAllVersionsOfHTTP(t *testing.T) {
 	authority := webServer(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer x" {
@@ -88,8 +88,9 @@ func TestStepsForAllVersionsOfHTTP(t *testing.T) {
 	for version, config := range servers {
 		t.Run("to "+version, func(t *testing.T) {
 			config.Listeners[0].Steps = []step.Step{&authenticated{"http://" + authority.String(), asker}, compressed{}}
-			url := "http://" + listening(start(t, config)) + "/"
-			for name, c := range map[string]*http.Client{"HTTP/1.1": client(t), "HTTP/2": client2(t)} {
+			p := start(t, withHTTP3(t, config))
+			url := "http://" + listening(p) + "/"
+			for name, c := range clients(t, p) {
 				if status, _ := get(t, c, url); status != 401 {
 					t.Errorf("%s without a token: %d, want 401", name, status)
 				}

@@ -20,11 +20,6 @@ import (
 	"github.com/pharos-lb/pharos/proxy/proxytest"
 )
 
-// clients returns the clients that the tests of HTTP/2 servers use.
-func clients(t *testing.T) map[string]*http.Client {
-	return map[string]*http.Client{"HTTP/1.1": client(t), "HTTP/2.0": client2(t)}
-}
-
 // connections returns a function that counts a server's connections in n.
 func connections(n *atomic.Int64) func(net.Conn, http.ConnState) {
 	return func(_ net.Conn, s http.ConnState) {
@@ -41,7 +36,7 @@ func TestHTTP2ToServers(t *testing.T) {
 	}
 	startOnEngines(t, func(t *testing.T, run func(*testing.T, Config) *Proxy) {
 		for _, secure := range []bool{false, true} {
-			for name, c := range clients(t) {
+			for _, name := range []string{"HTTP/1.1", "HTTP/2.0", "HTTP/3.0"} {
 				t.Run(fmt.Sprintf("TLS %v, client %s", secure, name), func(t *testing.T) {
 					var made atomic.Int64
 					var config Config
@@ -54,7 +49,8 @@ func TestHTTP2ToServers(t *testing.T) {
 					} else {
 						config = pooled(func(p *backend.Config) { p.HTTP2 = true }, one(plain2(t, echo, func(s *http.Server) { s.ConnState = connections(&made) })))
 					}
-					p := run(t, config)
+					p := run(t, withHTTP3(t, config))
+					c := clients(t, p)[name]
 					get(t, c, "http://"+listening(p)+"/")
 					var all sync.WaitGroup
 					for i := range 50 {
@@ -91,8 +87,8 @@ func TestHTTP2FallsBack(t *testing.T) {
 			b, _ := io.ReadAll(r.Body)
 			_, _ = fmt.Fprintf(w, "%s %d", r.Proto, len(b))
 		}, func(s *httptest.Server) { s.Config.ConnState = connections(&made) })
-		p := run(t, pooled(func(p *backend.Config) { p.HTTP2, p.TLS, p.Timeouts.Idle = true, webExample(ca), time.Hour }, one(address)))
-		for name, c := range clients(t) {
+		p := run(t, withHTTP3(t, pooled(func(p *backend.Config) { p.HTTP2, p.TLS, p.Timeouts.Idle = true, webExample(ca), time.Hour }, one(address))))
+		for name, c := range clients(t, p) {
 			var all sync.WaitGroup
 			for i := range 20 {
 				all.Go(func() {
@@ -124,16 +120,16 @@ func TestHTTP2FallsBack(t *testing.T) {
 func TestHTTP2ToServersLargeBodies(t *testing.T) {
 	const size = 8 << 20
 	startOnEngines(t, func(t *testing.T, run func(*testing.T, Config) *Proxy) {
-		p := run(t, pooled(func(p *backend.Config) { p.HTTP2 = true }, one(plain2(t, func(w http.ResponseWriter, r *http.Request) {
+		p := run(t, withHTTP3(t, pooled(func(p *backend.Config) { p.HTTP2 = true }, one(plain2(t, func(w http.ResponseWriter, r *http.Request) {
 			_ = http.NewResponseController(w).EnableFullDuplex()
 			w.Header().Set("Trailer", "X-Sum")
 			h := sha256.New()
 			_, _ = io.Copy(io.MultiWriter(w, h), r.Body)
 			w.Header().Set("X-Sum", fmt.Sprintf("%x %s", h.Sum(nil), r.Trailer.Get("X-Sent")))
-		}, nil))))
+		}, nil)))))
 		body := bytes.Repeat([]byte("0123456789abcdef"), size/16)
 		want := fmt.Sprintf("%x there", sha256.Sum256(body))
-		for name, c := range clients(t) {
+		for name, c := range clients(t, p) {
 			req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+listening(p)+"/", io.MultiReader(bytes.NewReader(body)))
 			if err != nil {
 				t.Fatal(err)

@@ -94,9 +94,8 @@ func TestProxyHeaderToServers(t *testing.T) {
 				})
 			}
 		}
-		t.Run("a client of HTTP/2", func(t *testing.T) {
-			p := run(t, pooled(func(p *backend.Config) { p.SendProxy = backend.ProxyV2 }, one(behindHeader(t, nil))))
-			c := client2(t)
+		eachMultiplexed(t, func(t *testing.T, serve func(Config) (*Proxy, *http.Client)) {
+			p, c := serve(pooled(func(p *backend.Config) { p.SendProxy = backend.ProxyV2 }, one(behindHeader(t, nil))))
 			_, first := get(t, c, "http://"+listening(p)+"/")
 			_, second := get(t, c, "http://"+listening(p)+"/")
 			if first[:len(first)-1] != second[:len(second)-1] || !bytes.HasSuffix([]byte(second), []byte(" 2")) {

@@ -25,7 +25,7 @@ func TestRulesInAFile(t *testing.T) {
 	config := firewalled(t, echoing)
 	config.Listeners[0].Unrouted[0].(*waf.Step).RulesFiles = []string{path}
 	p := startWith(t, Options{}, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		status := func(path string) int {
 			t.Helper()
 			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+listening(p)+path, nil)

@@ -59,7 +59,7 @@ func TestFirewall(t *testing.T) {
 	config := firewalled(t, echoing)
 	out := new(lockedBuffer)
 	p := startWith(t, Options{AccessLog: accesslog.New(out)}, config)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		// send returns the status and the body of the answer to a form.
 		send := func(path, q string) (int, string) {
 			t.Helper()

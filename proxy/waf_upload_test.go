@@ -23,7 +23,7 @@ func TestTheFirewallInspectsFieldsBetweenLargeFiles(t *testing.T) {
 	p := start(t, config)
 	file := make([]byte, 3<<20)
 	_, _ = rand.Read(file)
-	bothProtocols(t, config, func(t *testing.T, c *http.Client) {
+	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		for _, tt := range []struct {
 			name         string
 			middle, last string
