@@ -177,7 +177,7 @@ func TestAPageHasItsOwnStatusAndFields(t *testing.T) {
 
 func TestAListenerLimitsNewConnectionsAndNotTheirRequests(t *testing.T) {
 	config := oneHTTPS(t, named("web"))
-	config.Listeners[0].Openings = &shed.ClientConfig{Rate: 0.001, Burst: 2, PrefixV6: 64}
+	config.Listeners[0].Openings = &shed.ClientConfig{Rate: 0.001, Burst: 3, PrefixV6: 64}
 	p := start(t, config)
 	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		for range 3 {
@@ -189,7 +189,7 @@ func TestAListenerLimitsNewConnectionsAndNotTheirRequests(t *testing.T) {
 	eachProtocol(t, config, func(t *testing.T, c *http.Client) {
 		if res, err := c.Get("https://" + listening(p) + "/"); err == nil {
 			_ = res.Body.Close()
-			t.Error("a third connection was served")
+			t.Error("a fourth connection was served")
 		}
 	})
 }

@@ -86,7 +86,7 @@ func TestManyUsersGetTheirOwnFiles(t *testing.T) {
 	eachProtocol(t, config, func(t *testing.T, c *http.Client) { check(t, c, "https://"+listening(p)) })
 	clear := config
 	clear.Listeners = append([]Listener(nil), config.Listeners...)
-	clear.Listeners[0].Protocol, clear.Listeners[0].TLS, clear.Listeners[0].HTTP3 = HTTP, nil, false
+	clear.Listeners[0].Protocol, clear.Listeners[0].TLS = HTTP, nil
 	plain := start(t, clear)
 	t.Run("sent by the system", func(t *testing.T) {
 		tr := &http.Transport{}

@@ -19,6 +19,7 @@ func filled(c Config) Config {
 	for i := range c.Listeners {
 		l := &c.Listeners[i]
 		l.HTTP = frontendtest.Filled(l.HTTP)
+		l.HTTP3 = l.HTTP3 && l.Protocol == HTTPS // oneHTTPS sets it, and tests then change the protocol.
 		if l.Protocol == UDP {
 			l.Idle = cmp.Or(l.Idle, 30*time.Second)
 		}

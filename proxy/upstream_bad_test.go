@@ -185,15 +185,15 @@ func TestBadServersOfHTTP2(t *testing.T) {
 		})
 	}
 	startOnEngines(t, func(t *testing.T, run func(*testing.T, Config) *Proxy) {
-		p := run(t, config)
-		stop := keepAsking(t, "http://"+listening(p)+"/")
-		for name, c := range clients(t) {
+		p := run(t, withHTTP3(t, config))
+		stop := keepAsking(t, p)
+		for name, c := range clients(t, p) {
 			for i, tt := range tests {
 				t.Run(tt.name+" "+name, func(t *testing.T) {
 					url := fmt.Sprintf("http://%s/p%d/", listening(p), i)
 					res, err := c.Post(url, "text/plain", strings.NewReader(strings.Repeat("x", 1000)))
 					if err != nil {
-						if tt.status != 0 {
+						if tt.status != 0 && !strings.Contains(err.Error(), "too many 1xx") { // quic-go's client takes only five.
 							t.Fatal(err)
 						}
 						return // the response was cut before the client got its head
@@ -222,11 +222,12 @@ func TestBadServersOfHTTP2(t *testing.T) {
 
 // keepAsking sends requests to a good server until the returned function is
 // called. The bad servers must not affect these requests.
-func keepAsking(t *testing.T, url string) (stop func()) {
+func keepAsking(t *testing.T, p *Proxy) (stop func()) {
 	t.Helper()
+	url := "http://" + listening(p) + "/"
 	done := make(chan struct{})
 	var all sync.WaitGroup
-	for _, c := range clients(t) {
+	for _, c := range clients(t, p) {
 		all.Go(func() {
 			for {
 				select {
@@ -259,7 +260,7 @@ func keepAsking(t *testing.T, url string) (stop func()) {
 func TestABadStreamIsNobodyElses(t *testing.T) {
 	startOnEngines(t, func(t *testing.T, run func(*testing.T, Config) *Proxy) {
 		var made atomic.Int64
-		p := run(t, pooled(func(p *backend.Config) { p.HTTP2 = true }, one(plain2(t, func(w http.ResponseWriter, r *http.Request) {
+		p := run(t, withHTTP3(t, pooled(func(p *backend.Config) { p.HTTP2 = true }, one(plain2(t, func(w http.ResponseWriter, r *http.Request) {
 			_, _ = io.Copy(io.Discard, r.Body)
 			if r.URL.Path == "/bad" {
 				_, _ = io.WriteString(w, "abc")
@@ -267,9 +268,9 @@ func TestABadStreamIsNobodyElses(t *testing.T) {
 				panic(http.ErrAbortHandler)
 			}
 			_, _ = io.WriteString(w, "good")
-		}, func(s *http.Server) { s.ConnState = connections(&made) }))))
-		stop := keepAsking(t, "http://"+listening(p)+"/")
-		for _, c := range clients(t) {
+		}, func(s *http.Server) { s.ConnState = connections(&made) })))))
+		stop := keepAsking(t, p)
+		for _, c := range clients(t, p) {
 			for range 20 {
 				res, err := c.Get("http://" + listening(p) + "/bad")
 				if err != nil {
@@ -369,8 +370,8 @@ func TestBadServersOfHTTP1(t *testing.T) {
 			_, _ = io.Copy(io.Discard, c)
 		})
 		startOnEngines(t, func(t *testing.T, run func(*testing.T, Config) *Proxy) {
-			p := run(t, oneListener(HTTP, one(address)))
-			for name, c := range clients(t) {
+			p := run(t, withHTTP3(t, oneListener(HTTP, one(address))))
+			for name, c := range clients(t, p) {
 				t.Run(tt.name+" "+name, func(t *testing.T) {
 					for range 3 {
 						res, err := c.Post("http://"+listening(p)+"/", "text/plain", strings.NewReader("hello"))

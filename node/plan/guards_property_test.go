@@ -145,7 +145,15 @@ func drawUnusualPath(t *rapid.T) string {
 // No server gets a request that a common reading puts behind a guard that it has not passed, unless a route inside the
 // guarded one lets it pass. An ordinary request that no guard matches gets to the server.
 func TestNoReadingOfARequestIsBehindAGuardThatItDidNotPass(t *testing.T) {
-	g := newGuardRig(t)
+	t.Run("HTTP/1.1", func(t *testing.T) { checkReadings(t, newGuardRig(t)) })
+	t.Run("HTTP/3", func(t *testing.T) {
+		g := newGuardRig(t)
+		g.useHTTP3()
+		checkReadings(t, g)
+	})
+}
+
+func checkReadings(t *testing.T, g *guardRig) {
 	var reached, excepted, kept int
 	rapid.Check(t, func(t *rapid.T) {
 		routes := rapid.SliceOfNDistinct(rapid.Custom(drawGuardedRoute), 2, 6, func(r drawnRoute) string { r.guard = ""; return r.String() }).Draw(t, "routes")

@@ -3,7 +3,9 @@ package plan
 import (
 	"bufio"
 	"crypto/rand"
+	cryptotls "crypto/tls"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -17,10 +19,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quic-go/quic-go/http3"
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/pharos-lb/pharos/node/nodetest"
 	"github.com/pharos-lb/pharos/proxy"
+	"github.com/pharos-lb/pharos/proxy/tls"
 )
 
 // guardRig is a proxy whose pool app answers with the target that it got, and whose pool php with the script that it would run.
@@ -29,6 +33,7 @@ type guardRig struct {
 	logins      map[string]string // the key auth of a route, by its one user
 	credentials map[string]string // the header line, by user
 	at          netip.AddrPort
+	send        func(request string) (*http.Response, error) // takes the text of HTTP/1.1
 }
 
 func newGuardRig(t *testing.T) *guardRig {
@@ -49,6 +54,7 @@ func newGuardRig(t *testing.T) *guardRig {
 	}()
 	g := &guardRig{logins: map[string]string{}, credentials: map[string]string{}}
 	g.rig = &rig{t: t, Proxy: nodetest.ServeProxy(t, proxy.Options{Loops: 1}, proxy.Config{})}
+	g.send = g.sendHTTP1
 	g.pools = fmt.Sprintf("  - {name: app, servers: [{name: s, address: %q}]}\n  - {name: php, servers: [{name: s, address: %q}]}\n", app.Listener.Addr(), php.Addr())
 	for _, user := range []string{"ann", "bob"} {
 		password := rand.Text()
@@ -75,17 +81,10 @@ func (g *guardRig) listen(t fatal, keys string, routes ...string) (accepted bool
 // ask sends a request such as "GET www.example.com/a", with header lines. ANN and BOB stand for their credentials. It
 // returns the body of a response with status 200, and otherwise the status.
 func (g *guardRig) ask(t fatal, request string, fields ...string) string {
-	conn, err := net.Dial("tcp", g.at.String())
-	if err != nil {
-		t.Fatalf("%v", err)
-	}
-	defer func() { _ = conn.Close() }()
-	_ = conn.SetDeadline(time.Now().Add(time.Minute))
 	method, url, _ := strings.Cut(request, " ")
 	host, path, _ := strings.Cut(url, "/")
 	lines := strings.NewReplacer("ANN", g.credentials["ann"], "BOB", g.credentials["bob"]).Replace(strings.Join(append([]string{"Host: " + host}, fields...), "\r\n"))
-	_, _ = fmt.Fprintf(conn, "PROXY TCP4 192.0.2.1 198.51.100.1 40000 80\r\n%s /%s HTTP/1.1\r\n%s\r\n\r\n", method, path, lines)
-	res, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: method})
+	res, err := g.send(fmt.Sprintf("%s /%s HTTP/1.1\r\n%s\r\n\r\n", method, path, lines))
 	if err != nil {
 		t.Fatalf("no answer to %s: %v", request, err)
 	}
@@ -95,6 +94,45 @@ func (g *guardRig) ask(t fatal, request string, fields ...string) string {
 	}
 	body, _ := io.ReadAll(res.Body)
 	return string(body)
+}
+
+func (g *guardRig) sendHTTP1(request string) (*http.Response, error) {
+	conn, err := net.Dial("tcp", g.at.String())
+	if err != nil {
+		return nil, err
+	}
+	_ = conn.SetDeadline(time.Now().Add(time.Minute))
+	_, _ = io.WriteString(conn, "PROXY TCP4 192.0.2.1 198.51.100.1 40000 80\r\n"+request)
+	method, _, _ := strings.Cut(request, " ")
+	res, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: method})
+	if err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	res.Body = struct {
+		io.Reader
+		io.Closer
+	}{res.Body, conn}
+	return res, nil
+}
+
+// useHTTP3 makes the rig serve and ask by HTTP/3.
+func (g *guardRig) useHTTP3() {
+	chain, key := nodetest.Certificate(g.t)
+	g.adapt = func(c *proxy.Config) {
+		c.Certificates = []tls.Certificate{{Name: "web", Chain: chain, Key: key}}
+		l := &c.Listeners[0]
+		l.Protocol, l.HTTP3, l.TLS, l.AcceptProxy = proxy.HTTPS, true, &tls.ServerConfig{Certificates: []string{"web"}}, nil
+	}
+	transport := &http3.Transport{TLSClientConfig: &cryptotls.Config{InsecureSkipVerify: true}}
+	g.t.Cleanup(func() { _ = transport.Close() })
+	g.send = func(request string) (*http.Response, error) {
+		r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(request)))
+		if err != nil {
+			return nil, err
+		}
+		r.URL.Scheme, r.URL.Host = "https", g.at.String()
+		return transport.RoundTrip(r)
+	}
 }
 
 // publicFiles returns a directory that everybody may read, with files that contain their names.

@@ -15,6 +15,7 @@ type rig struct {
 	t     *testing.T
 	pools string               // their part of a document
 	edit  func(*config.Config) // may be nil
+	adapt func(*proxy.Config)  // changes what the proxy gets; may be nil
 }
 
 // apply runs a configuration, given by its listeners, and returns where the first one is. It reports false if the
@@ -34,6 +35,9 @@ func (e *rig) apply(t fatal, listeners string) (config.Config, netip.AddrPort, b
 	for i := range pc.Listeners {
 		l := &pc.Listeners[i]
 		l.Addresses, l.AcceptProxy = []netip.AddrPort{netip.AddrPortFrom(here, 0)}, []netip.Prefix{netip.PrefixFrom(here, 32)}
+	}
+	if e.adapt != nil {
+		e.adapt(&pc)
 	}
 	if err := e.Apply(e.t.Context(), pc); err != nil {
 		t.Fatalf("%v\n%s", err, text)
