@@ -200,7 +200,7 @@ func (n *Node) controlTasks() []task {
 	services := &kubernetes.Controller{Self: self, Cluster: n.store, Apply: n.api.ApplyPart, Unbound: n.api.UnboundListeners, Logger: n.logger}
 	updater := &steering.Updater{
 		Self: n.config, Started: n.started, Store: n.store, Members: n.members, Reconciler: n.reconciler, Speaker: n.speaker,
-		Steering: n.steering, Forwarding: n.forwarding, Flows: n.newFlowExchange(), Logger: n.logger,
+		Steering: n.steering, Forwarding: n.forwarding, Flows: n.newFlowExchange(), QUIC: n.quic, Logger: n.logger,
 	}
 	failover := &mandate.Activator{Self: self, Cluster: n.store, Peers: n.api, Pools: n.proxy.Active, Enforcer: n.mandates, View: n.reconciler.View, Logger: n.logger}
 	keyRotator := sharedkeys.Rotator{Self: self, Cluster: n.store, Secrets: n.identity, Now: time.Now, Logger: n.logger}

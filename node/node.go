@@ -38,6 +38,7 @@ import (
 	"github.com/pharos-lb/pharos/node/reconcile"
 	"github.com/pharos-lb/pharos/node/status"
 	"github.com/pharos-lb/pharos/node/status/otlp"
+	"github.com/pharos-lb/pharos/node/steering"
 	"github.com/pharos-lb/pharos/node/uplink"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/localfile"
@@ -86,6 +87,7 @@ type Node struct {
 	reconciler   *reconcile.Reconciler
 	holder       *holder.Holder
 	steering     *steer.Steering
+	quic         *steering.QUIC
 	forwarding   *forward.Forwarding
 	names        *resolve.Resolver
 	denylist     *denylist.Enforcer
@@ -191,8 +193,10 @@ func (n *Node) newDataPlane() (err error) {
 	}
 	n.access.Recent = recent.New(recent.SizeFor(n.memory))
 	n.copies = &pairs.Copies{Dir: filepath.Join(n.opts.Dir, "certificates"), Sealer: n.identity}
+	n.steering = steer.New(steer.Config{Logger: n.logger})
+	n.quic = &steering.QUIC{Self: n.config, Identity: n.identity, Steering: n.steering}
 	options := proxy.Options{
-		Logger: n.logger, Node: n.config.Name, Engine: choice.Kind(n.config.Engine), AccessLog: n.access,
+		Logger: n.logger, Node: n.config.Name, Engine: choice.Kind(n.config.Engine), AccessLog: n.access, Cluster: n.quic.Cluster,
 		ListDir: filepath.Join(n.opts.Dir, "networks"), Pairs: n.copies, Learned: limits.LoadLearned(n.opts.Dir, time.Now()),
 	}
 	if n.proxy, err = proxy.New(options); err != nil {
@@ -212,7 +216,6 @@ func (n *Node) newDataPlane() (err error) {
 	n.names = discovery.NewResolver(n.opts.Dir, n.logger)
 	n.selfCheck = newSelfCheck(n.proxy, n.forwarding, n.opts.Dir, n.logger)
 	n.holder = n.newHolder()
-	n.steering = steer.New(steer.Config{Logger: n.logger})
 	n.denylist = denylist.New(n.proxy, n.logger)
 	uplinks, err := uplink.Load(n.opts.Dir)
 	if err != nil {
@@ -243,6 +246,7 @@ func (n *Node) newDataPlane() (err error) {
 			}
 		},
 	}, n.logger)
+	n.quic.Reconciler = n.reconciler
 	n.history = &status.History{Dir: n.opts.Dir, Self: n.config, Started: n.started, Reconciler: n.reconciler, Proxy: n.proxy, Forwarding: n.forwarding}
 	return nil
 }

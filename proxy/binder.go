@@ -173,6 +173,9 @@ func (bd *binder) switchOver(old, next map[bindKey]*binding) {
 		if was != nil {
 			was.accept.Stop()
 		}
+		if b.protocol == UDP {
+			bd.dispatcher.forwarders.quic.Cede(b.socket.Address())
+		}
 		b.accept.Start()
 		bd.log.Info("listening", "listener", b.owner.Name, "address", b.socket.Address(), "protocol", string(b.protocol))
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/quicnet"
 	"github.com/pharos-lb/pharos/proxy/quicnet/admit"
+	"github.com/pharos-lb/pharos/proxy/quicnet/route"
 	"github.com/pharos-lb/pharos/proxy/reload"
 	"github.com/pharos-lb/pharos/proxy/tls"
 	"github.com/pharos-lb/pharos/proxy/tls/pairs"
@@ -33,6 +34,9 @@ type Options struct {
 	Logger *slog.Logger // nil: logs are discarded
 
 	Node string // the node's name, for texts with variables
+
+	// Cluster returns the nodes and keys for steering QUIC. It is called only while a listener has HTTP/3; nil: there is no cluster.
+	Cluster func() route.Cluster
 
 	Loops int // number of event loops for TCP and HTTP; default: one for each CPU
 
@@ -155,6 +159,14 @@ func New(opts Options) (*Proxy, error) {
 // time as Apply.
 func (p *Proxy) AllowPrograms(dir string) { p.updater.AllowPrograms(dir) }
 
+// QUICSteering returns the status of steering by connection ID.
+func (p *Proxy) QUICSteering() route.Status {
+	if !p.forwarders.running() {
+		return route.Status{}
+	}
+	return p.forwarders.quic.Status()
+}
+
 // Run serves until ctx ends, then closes every listener and connection at
 // once (for an end without loss, drain first), and returns when all
 // goroutines have ended. It may be called once. It fails if the event loops
@@ -170,7 +182,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 	p.forwarders.tcp = l4.New(p.log, p.opts.AccessLog, http.Loops())
 	p.forwarders.udp = l4.NewDatagrams(p.log, p.opts.AccessLog, l4.DefaultFlows)
 	p.forwarders.udp.Probes = &p.probes.udp
-	p.forwarders.quic = quicnet.New(p.log, admit.New(p.log, http, func() bool { return p.forwarders.room(0) > 0 }))
+	p.forwarders.quic = quicnet.New(p.log, admit.New(p.log, http, func() bool { return p.forwarders.room(0) > 0 }), p.opts.Node, p.opts.Cluster)
 	p.probes.watch(http.Loops())
 	stopLoops, cancel := context.WithCancel(context.Background())
 	defer cancel()

@@ -298,7 +298,7 @@ func (l Forwarded) entrance(a netip.Addr, self nodefile.Config, all []link.Inter
 // ARP mode, or of servers arrive.
 func forwardInterfaces(listeners []Forwarded, pools []backend.PoolStatus, self nodefile.Config, uplinks []string, all []link.Interface) []string {
 	used := make(map[string]bool, len(listeners))
-	wanted := ownInterfaces(self, uplinks, all)
+	wanted := OwnInterfaces(self, uplinks, all)
 	for i := range listeners {
 		used[listeners[i].Pool] = true
 		for _, a := range listeners[i].addresses {

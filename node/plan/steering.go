@@ -36,7 +36,7 @@ func SteeringTable(c config.Config, self nodefile.Config, voters []store.Voter, 
 		t.Nodes = append(t.Nodes, node)
 		known = known || v.Name == self.Name
 	}
-	t.Interfaces = ownInterfaces(self, Uplinks(c, self, interfaces), interfaces)
+	t.Interfaces = OwnInterfaces(self, Uplinks(c, self, interfaces), interfaces)
 	return t, known
 }
 
@@ -74,9 +74,9 @@ func Uplinks(c config.Config, self nodefile.Config, all []link.Interface) (names
 	return names
 }
 
-// ownInterfaces returns the uplinks, and the interfaces that have one of the node's addresses or its control address.
+// OwnInterfaces returns the uplinks, and the interfaces that have one of the node's addresses or its control address.
 // Routers and other nodes send their packets to these.
-func ownInterfaces(self nodefile.Config, uplinks []string, all []link.Interface) []string {
+func OwnInterfaces(self nodefile.Config, uplinks []string, all []link.Interface) []string {
 	own := slices.Clone(self.Addresses)
 	if control, err := nodefile.ParseHostPort(self.Address); err == nil {
 		own = append(own, control.Addr().Unmap())

@@ -51,6 +51,13 @@ func (o *Others) Processes() []Process {
 	return list
 }
 
+// Any reports whether one of those processes still runs. It asks none of them.
+func (o *Others) Any() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.ContainsFunc(o.all, func(p *other) bool { return !errors.Is(p.handle.Signal(syscall.Signal(0)), os.ErrProcessDone) })
+}
+
 // Pids returns the IDs of those processes.
 func (o *Others) Pids() (pids []int) {
 	for _, p := range o.Processes() {

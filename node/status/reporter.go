@@ -119,6 +119,7 @@ func (r *Reporter) statusWith(v *reconcile.View, traffic proxy.Status) *pharosv1
 	steered := r.Steering.Status()
 	out.Steering = describeSteering(steered)
 	out.Warnings = append(out.Warnings, steeringWarnings(steered)...)
+	out.Warnings = append(out.Warnings, quicWarnings(r.Proxy.QUICSteering())...)
 	for i, w := range out.Warnings { // they may have the names of files, which are not always text
 		out.Warnings[i] = strings.ToValidUTF8(w, "\uFFFD")
 	}
@@ -175,7 +176,7 @@ func (r *Reporter) Metrics() metrics.Snapshot {
 		Held: held, Leases: r.Leases.Lateness(), Steering: r.Steering.Status(), Denied: r.Denylist.Dropped(), Forwarding: r.Forwarding.Status(),
 		Caches: cachesOf(v.Config, cache.Shared().Usage()), Firewalls: firewallsOf(v.Config, waf.Shared().Usage()),
 		Tracing: r.Traces.Status(), Kubernetes: view.Kubernetes(r.Store.State(), leader != "", config.Platform),
-		Traffic: r.Proxy.Traffic(), AccessLog: r.AccessLog.Status(), Raft: r.Store.Progress(), Members: r.Members.Members(),
+		Traffic: r.Proxy.Traffic(), AccessLog: r.AccessLog.Status(), Raft: r.Store.Progress(), Members: r.Members.Members(), QUIC: r.Proxy.QUICSteering(),
 	}
 	for _, vip := range v.Config.VIPs {
 		s.VIPs[vip.Name] = announces(vip, sessions, held)

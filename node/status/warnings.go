@@ -7,6 +7,7 @@ import (
 	"github.com/pharos-lb/pharos/bgp"
 	"github.com/pharos-lb/pharos/bgp/bfd"
 	"github.com/pharos-lb/pharos/node/status/otlp"
+	"github.com/pharos-lb/pharos/proxy/quicnet/route"
 	"github.com/pharos-lb/pharos/proxy/xdp/steer"
 )
 
@@ -37,6 +38,18 @@ func steeringWarnings(s steer.Status) []string {
 		if n.Alive && n.Decided && !n.Works {
 			out = append(out, fmt.Sprintf("packets cannot be forwarded to %s, so %s: %s", n.Name, cut, n.Why))
 		}
+	}
+	return out
+}
+
+// quicWarnings returns a warning for each node to which packets of HTTP/3 cannot be forwarded, and if none can be received.
+func quicWarnings(s route.Status) (out []string) {
+	const cut = ", so HTTP/3 connections stall when their packets reach another node: "
+	if s.Trouble != nil {
+		out = append(out, "the steering port cannot be opened"+cut+s.Trouble.Error())
+	}
+	for _, name := range s.Silent {
+		out = append(out, name+" is alive but does not acknowledge QUIC steering"+cut+"allow UDP to steering.port between the nodes, and check that it runs this configuration")
 	}
 	return out
 }

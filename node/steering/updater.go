@@ -36,6 +36,7 @@ type Updater struct {
 	Steering   *steer.Steering
 	Started    time.Time
 	Flows      *replica.Exchange
+	QUIC       *QUIC
 
 	last *plan.Environment // what the reconciler was last given; nil: nothing yet
 }
@@ -113,6 +114,9 @@ func (u *Updater) steer(ctx context.Context, view *reconcile.View, live []member
 		u.Flows.SetPeers(plan.FlowPeers(view.Config, u.Self.Name, voters, live))
 	}
 	c := view.Peering.In(view.Config)
+	if len(voters) > 0 && u.QUIC.asked.Load() {
+		u.QUIC.known.Store(&members{voters, u.Members, plan.OwnInterfaces(u.Self, plan.Uplinks(c, u.Self, interfaces), interfaces)})
+	}
 	t, known := plan.SteeringTable(c, u.Self, voters, live, interfaces)
 	if t != nil {
 		sessions := u.Speaker.Status()

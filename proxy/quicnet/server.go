@@ -8,49 +8,48 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"sync"
-	"sync/atomic"
-
-	"github.com/quic-go/quic-go"
+	"time"
 
 	"github.com/pharos-lb/pharos/proxy/listener"
+	"github.com/pharos-lb/pharos/proxy/loop/clock"
 	"github.com/pharos-lb/pharos/proxy/quicnet/admit"
-	"github.com/pharos-lb/pharos/proxy/wire/http3"
+	"github.com/pharos-lb/pharos/proxy/quicnet/route"
 )
 
 // Server has the QUIC ports of a process.
 type Server struct {
 	log       *slog.Logger
 	admission *admit.Admission
+	cluster   func() route.Cluster
+	mesh      *route.Mesh // It is open while there are ports.
+	watching  sync.WaitGroup
 
-	mu    sync.Mutex
-	ports map[netip.AddrPort]*port
+	mu     sync.Mutex // No reader of a socket takes it, because its holder may wait for them to end.
+	ports  map[netip.AddrPort]*port
+	shared bool          // see [route.Cluster]
+	idle   chan struct{} // closed when the last port has closed
 }
 
-// New returns a server without ports. It costs nothing until it has one.
-func New(log *slog.Logger, admission *admit.Admission) *Server {
-	return &Server{log: log, admission: admission, ports: map[netip.AddrPort]*port{}}
+// New returns a server without ports. It costs nothing until it has one. From then on, it calls cluster ten times
+// a second. That is nil for a proxy on its own.
+func New(log *slog.Logger, admission *admit.Admission, node string, cluster func() route.Cluster) *Server {
+	if cluster == nil {
+		cluster = func() route.Cluster { return route.Cluster{} }
+	}
+	return &Server{log: log, admission: admission, cluster: cluster, mesh: route.New(node), ports: map[netip.AddrPort]*port{}}
 }
 
-// port is a UDP socket with its connections. It stays open until its last acceptor has stopped and its last connection has ended.
-type port struct {
-	server    *Server
-	address   netip.AddrPort
-	socket    *socket
-	transport *quic.Transport
-	owner     atomic.Pointer[listener.Listener] // nil: new connections are refused
-	holds     atomic.Int64                      // handshakes and connections; see Hold
-
-	// Server.mu guards these.
-	acceptors int
-	conns     map[*quic.Conn]struct{}
-}
+// Status says what became of the packets of other processes' connections.
+func (s *Server) Status() route.Status { return s.mesh.Status() }
 
 // Acceptor accepts the connections of one port for one listener.
 type Acceptor struct {
-	port  *port
-	owner *listener.Listener
-	stop  sync.Once
+	server *Server
+	port   *port
+	owner  *listener.Listener
+	stop   sync.Once
 }
 
 // Acceptor returns an acceptor for a bound UDP socket, whose descriptor it owns. It does nothing until Start.
@@ -59,35 +58,74 @@ func (s *Server) Acceptor(fd int, address netip.AddrPort, owner *listener.Listen
 	defer file.Close()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p := s.ports[address]
-	if p == nil {
-		conn, err := net.FilePacketConn(file)
-		if err != nil {
+	if s.ports[address] == nil {
+		if err := s.open(file, address); err != nil {
+			s.sweep()
 			return nil, fmt.Errorf("serve QUIC: %w", err)
 		}
-		p = &port{server: s, address: address, socket: newSocket(conn.(*net.UDPConn)), conns: map[*quic.Conn]struct{}{}}
-		if err := p.listen(); err != nil {
-			return nil, errors.Join(fmt.Errorf("serve QUIC: %w", err), conn.Close())
-		}
-		s.ports[address] = p
 	}
-	p.acceptors++
-	return &Acceptor{port: p, owner: owner}, nil
+	p := s.ports[address]
+	p.acceptors.Add(1)
+	return &Acceptor{server: s, port: p, owner: owner}, nil
+}
+
+func (s *Server) open(file *os.File, address netip.AddrPort) error {
+	if s.idle == nil {
+		if err := s.mesh.Open(s.cluster()); err != nil {
+			return err
+		}
+		idle := make(chan struct{})
+		s.idle = idle
+		s.watching.Go(func() { s.watch(idle) })
+	}
+	conn, err := net.FilePacketConn(file)
+	if err != nil {
+		return err
+	}
+	p := newPort(newSocket(conn.(*net.UDPConn)), address, s.mesh)
+	if err := p.use(s.mesh.Key(), s.admission); err != nil {
+		return errors.Join(err, p.socket.Close())
+	}
+	s.ports[address] = p
+	s.mesh.Add(address, p)
+	return nil
 }
 
 // Start begins to accept.
-func (a *Acceptor) Start() { a.port.owner.Store(a.owner) }
+func (a *Acceptor) Start() {
+	a.server.mu.Lock()
+	defer a.server.mu.Unlock()
+	a.port.owner.Store(a.owner)
+	a.port.setReading(true)
+}
 
-// Stop refuses new connections. The open ones continue.
+// Stop ignores new connections, so that their next attempt can reach another node. The open ones continue.
 func (a *Acceptor) Stop() {
 	a.stop.Do(func() {
-		a.port.owner.CompareAndSwap(a.owner, nil)
-		a.port.release(func() { a.port.acceptors-- })
+		a.server.mu.Lock()
+		defer a.server.mu.Unlock()
+		a.port.acceptors.Add(-1)
+		a.port.stopped = time.Now()
+		a.server.sweepPort(a.port)
+		a.server.rest()
 	})
 }
 
-// Yield is like Stop, for a socket that the next process has too.
-func (a *Acceptor) Yield() { a.Stop() }
+// Yield is like Stop, for a socket that the next process has too. That one reads it from now on, and forwards the packets
+// of this process.
+func (a *Acceptor) Yield() {
+	a.port.setReading(false)
+	a.Stop()
+}
+
+// Cede stops reading at an address that a UDP listener has taken over.
+func (s *Server) Cede(address netip.AddrPort) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p := s.ports[address]; p != nil {
+		p.setReading(false)
+	}
+}
 
 // Dup returns a descriptor of the socket at an address, if connections of a removed listener still use one.
 func (s *Server) Dup(address netip.AddrPort) (fd int, ok bool) {
@@ -103,41 +141,98 @@ func (s *Server) Dup(address netip.AddrPort) (fd int, ok bool) {
 // Close ends all connections, and closes the ports.
 func (s *Server) Close() {
 	s.mu.Lock()
-	ports := s.ports
-	s.ports = map[netip.AddrPort]*port{}
-	var conns []*quic.Conn
-	for _, p := range ports {
-		for c := range p.conns {
-			conns = append(conns, c)
+	for _, p := range s.ports {
+		for _, l := range *p.lanes.Load() {
+			l.close()
+		}
+		s.remove(p)
+	}
+	s.rest()
+	s.mu.Unlock()
+	s.watching.Wait()
+}
+
+// watch runs the rounds of the mesh until idle is closed.
+func (s *Server) watch(idle chan struct{}) {
+	timer := time.NewTimer(route.Round)
+	defer timer.Stop()
+	for {
+		select {
+		case <-idle:
+			return
+		case <-timer.C:
+		}
+		s.mu.Lock()
+		if s.idle == idle {
+			s.step()
+		}
+		s.mu.Unlock()
+		// Rounds share the node's other wake-ups, but answers must have time to arrive.
+		timer.Reset(route.Round/2 + (clock.UntilNext(route.Round)+route.Round/2)%route.Round)
+	}
+}
+
+func (s *Server) step() {
+	c := s.cluster()
+	s.shared = c.Shared
+	var busy []netip.AddrPort
+	var used []*route.Key
+	for _, p := range s.ports {
+		held := false
+		for _, l := range *p.lanes.Load() {
+			if l.holds.Load() > 0 {
+				if held = true; !slices.Contains(used, l.key) {
+					used = append(used, l.key)
+				}
+			}
+		}
+		if held {
+			busy = append(busy, p.address)
 		}
 	}
-	s.mu.Unlock()
-	for _, c := range conns {
-		_ = c.CloseWithError(quic.ApplicationErrorCode(http3.NoError), "")
+	s.mesh.Step(c, busy, used)
+	for _, p := range s.ports {
+		if err := p.use(s.mesh.Key(), s.admission); err != nil {
+			s.log.Error("a QUIC port keeps its old key", "address", p.address, "error", err)
+		}
 	}
-	for _, p := range ports {
-		p.close()
+	s.sweep()
+}
+
+// sweep closes what is no longer used.
+func (s *Server) sweep() {
+	for _, p := range s.ports {
+		s.sweepPort(p)
+	}
+	s.rest()
+}
+
+// retryWithin is how long a port that has stopped accepting still serves the clients to which it has sent a Retry.
+const retryWithin = 2 * time.Second
+
+func (s *Server) sweepPort(p *port) {
+	accepts := p.acceptors.Load() > 0
+	if !accepts && time.Since(p.stopped) > retryWithin {
+		p.owner.Store(nil)
+	}
+	if s.ports[p.address] == p && !p.prune(accepts || s.shared && p.reading.Load()) {
+		s.remove(p)
 	}
 }
 
-func (p *port) listen() error {
-	p.transport = &quic.Transport{Conn: p.socket}
-	return p.accept(p.transport)
-}
-
-// release removes a user of the port, and closes the port after the last one.
-func (p *port) release(remove func()) {
-	s := p.server
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if remove(); p.acceptors == 0 && p.holds.Load() == 0 && s.ports[p.address] == p {
-		delete(s.ports, p.address)
-		p.close()
+func (s *Server) remove(p *port) {
+	delete(s.ports, p.address)
+	s.mesh.Remove(p.address)
+	if err := p.socket.Close(); err != nil {
+		s.log.Error("closing a QUIC socket failed", "address", p.address, "error", err)
 	}
 }
 
-func (p *port) close() {
-	if err := errors.Join(p.transport.Close(), p.socket.Close()); err != nil {
-		p.server.log.Error("closing a QUIC socket failed", "address", p.address, "error", err)
+// rest closes the mesh after the last port.
+func (s *Server) rest() {
+	if len(s.ports) == 0 && s.idle != nil {
+		close(s.idle)
+		s.idle = nil
+		s.mesh.Close()
 	}
 }

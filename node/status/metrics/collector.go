@@ -10,6 +10,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/budget"
 	"github.com/pharos-lb/pharos/proxy/observe/meter"
 	"github.com/pharos-lb/pharos/proxy/policy/balance"
+	"github.com/pharos-lb/pharos/proxy/quicnet/route"
 	"github.com/pharos-lb/pharos/proxy/xdp/forward"
 	"github.com/pharos-lb/pharos/proxy/xdp/steer"
 )
@@ -44,6 +45,7 @@ var (
 	bfdPriority = describe("bfd_sender_priority", "Always 1; the label gives the scheduling class of the thread that sends BFD packets: real-time, nice or ordinary.", "priority")
 
 	deniedPackets   = describe("denied_packets_total", "Packets of denied clients that the kernel has dropped: see pharos deny.")
+	quicPackets     = describe("quic_steering_packets_total", "QUIC packets that did not go directly to their connection, by outcome: forwarded (to another node or process), received (from one), reset (answered with a stateless reset). The others were dropped: unknown (the connection ID names no member), closed (the port accepts no connections), forged (a message between nodes without a valid signature), excess (a full queue or the rate limit of resets), failed (could not be sent).", "fate")
 	steeringOn      = describe("steering_on", "1 while steering is on: packets that arrive at the wrong node are forwarded to the other nodes.")
 	steeringWorks   = describe("steering_node_works", "1 while steering can forward packets to that node.", "node")
 	steeringPackets = describe("steering_packets_total", "Packets by outcome: handed (forwarded to another node), received (from another node), taken (received for a local connection), unknown (no node has the connection), awaited (dropped because not all nodes can be asked yet), excess (dropped by the rate limit), strangers (tunnel packets not from a member or not for a VIP), too_big (for the tunnel), failed (kernel error).", "fate")
@@ -139,6 +141,9 @@ func (c *page) node(s *Snapshot) {
 		}
 	}
 	c.steering(s.Steering)
+	for outcome, n := range s.QUIC.Packets {
+		c.counter(quicPackets, n, route.Outcome(outcome).String())
+	}
 	c.counter(deniedPackets, s.Denied)
 	c.forwarding(s.Forwarding)
 	c.sender(s.Sender)

@@ -21,6 +21,7 @@ import (
 	"github.com/pharos-lb/pharos/node/status/otlp"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/observe/accesslog"
+	"github.com/pharos-lb/pharos/proxy/quicnet/route"
 	"github.com/pharos-lb/pharos/proxy/step/cache"
 	"github.com/pharos-lb/pharos/proxy/step/waf"
 	"github.com/pharos-lb/pharos/proxy/xdp/forward"
@@ -44,6 +45,7 @@ type Snapshot struct {
 	Held       []holder.Status // VIPs in ARP mode
 	Leases     agent.Lateness
 	Steering   steer.Status
+	QUIC       route.Status
 	Denied     uint64 // packets of denied clients that the kernel has dropped
 	Forwarding forward.Status
 	Caches     []Cache

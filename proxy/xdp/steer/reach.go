@@ -97,6 +97,9 @@ func (r reach) failed(why error) reach {
 // doubtful reports whether the node works but has not answered the last probes.
 func (r reach) doubtful() bool { return r.works && r.lost > 0 }
 
+// fellSilent reports whether the node has answered probes before, but none of the last four.
+func (r reach) fellSilent() bool { return r.proven && r.lost >= 4 }
+
 // calm reports whether the node works, and has answered each probe but perhaps the last.
 func (r reach) calm() bool { return r.works && r.lost == 0 && r.bigLost == 0 && !r.unseen }
 

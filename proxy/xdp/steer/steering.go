@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"reflect"
 	"slices"
 	"sync"
@@ -118,6 +119,14 @@ func (s *Steering) Whole() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.state.on && !slices.ContainsFunc(s.state.table.alive(), func(slot int) bool { return !s.state.reach[slot].works })
+}
+
+// FellSilent reports whether the kernel of the node at an address has stopped answering probes.
+func (s *Steering) FellSilent(address netip.Addr) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	slot := slices.IndexFunc(s.state.table.Nodes, func(n Node) bool { return n.Address == address })
+	return s.state.on && slot >= 0 && s.state.reach[slot].fellSilent()
 }
 
 // Changes returns a channel that is closed when the result of Status changes,
