@@ -19,6 +19,22 @@ const (
 	controlSize  = 40 // size of an IPV6_PKTINFO message, the larger of the two
 )
 
+// undoQUIC resets the options of a socket that has served HTTP/3. GRO would merge datagrams, and those that exceed the
+// MTU would not be fragmented. An option of the other address family fails, or has no effect.
+func undoQUIC(fd int) {
+	for _, o := range []struct{ level, option, quic, usual int }{
+		{unix.IPPROTO_UDP, unix.UDP_GRO, 1, 0},
+		{unix.IPPROTO_IP, unix.IP_RECVTOS, 1, 0},
+		{unix.IPPROTO_IPV6, unix.IPV6_RECVTCLASS, 1, 0},
+		{unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_PMTUDISC_PROBE, unix.IP_PMTUDISC_WANT},
+		{unix.IPPROTO_IPV6, unix.IPV6_MTU_DISCOVER, unix.IPV6_PMTUDISC_PROBE, unix.IPV6_PMTUDISC_WANT},
+	} {
+		if is, err := unix.GetsockoptInt(fd, o.level, o.option); err == nil && is == o.quic {
+			_ = unix.SetsockoptInt(fd, o.level, o.option, o.usual)
+		}
+	}
+}
+
 // message is struct mmsghdr (recvmmsg(2)).
 type message struct {
 	unix.Msghdr

@@ -127,6 +127,7 @@ func (d *Datagrams) Dup(address netip.AddrPort) (fd int, ok bool) {
 func (a *PacketAcceptor) Start() {
 	a.started = true
 	p := a.packets
+	undoQUIC(p.fd)
 	p.post(func() {
 		p.eachLane(func(lane *packets) { lane.owner, lane.idle = a.owner, a.owner.Frontend().Stream.Idle })
 		p.listen(true)

@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/pharos-lb/pharos/proxy/frontend"
 	"github.com/pharos-lb/pharos/proxy/frontend/frontendtest"
 	"github.com/pharos-lb/pharos/proxy/listener"
@@ -324,6 +326,27 @@ func TestUDPSocketChangesHands(t *testing.T) {
 	}
 	if b.l.Open.Load() != 1 || next.Open.Load() != 1 {
 		t.Errorf("%d and %d flows, want 1 each", b.l.Open.Load(), next.Open.Load())
+	}
+}
+
+// HTTP/3 leaves GRO on, with which the server would get one long datagram.
+func TestUDPTakesOverASocketFromHTTP3(t *testing.T) {
+	server, _ := proxytest.UDP(t, "127.0.0.1:0", "1")
+	b := newUDPBench(t, "127.0.0.1:0", patience, DefaultFlows, server)
+	client := b.client("127.0.0.1")
+	exchange(t, client, "x")
+	fd, _ := b.socket.Dup()
+	defer unix.Close(fd)
+	err := unix.SetsockoptInt(fd, unix.IPPROTO_UDP, unix.UDP_GRO, 1)
+	next := b.accept(b.l)
+	b.acceptor.Stop()
+	b.acceptor = next
+	next.Start()
+	if raw, _ := client.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.IPPROTO_UDP, unix.UDP_SEGMENT, 2) })
+	}
+	if got := exchange(t, client, "aabb"); got != "1aa" || err != nil {
+		t.Errorf("the first answer is %q: %v", got, err)
 	}
 }
 

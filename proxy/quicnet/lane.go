@@ -21,6 +21,7 @@ import (
 
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/quicnet/route"
+	"github.com/pharos-lb/pharos/proxy/quicnet/udpio"
 	"github.com/pharos-lb/pharos/proxy/wire/http3"
 )
 
@@ -28,7 +29,7 @@ import (
 // transport's view of the socket. The transport resets every connection that it does not know, so it must never see a
 // short header with an ID of another lane, process or node.
 type lane struct {
-	*socket
+	*udpio.Socket
 	port      *port
 	key       *route.Key
 	transport *quic.Transport
@@ -50,7 +51,7 @@ type lane struct {
 const mostQueued = 2048
 
 func newLane(p *port, key *route.Key) *lane {
-	l := &lane{socket: p.socket, port: p, key: key, woken: make(chan struct{}, 1)}
+	l := &lane{Socket: p.socket, port: p, key: key, woken: make(chan struct{}, 1)}
 	l.transport = &quic.Transport{
 		Conn: l, ConnectionIDGenerator: l,
 		StatelessResetKey: new(quic.StatelessResetKey(key.ResetKey(p.address))), TokenGeneratorKey: new(quic.TokenGeneratorKey(key.TokenKey())),
@@ -111,7 +112,7 @@ func (l *lane) wake() {
 	case l.woken <- struct{}{}:
 	default:
 	}
-	_ = l.socket.SetReadDeadline(time.Unix(1, 0)) // It fails only after the readers have ended.
+	_ = l.Socket.SetReadDeadline(time.Unix(1, 0)) // It fails only after the readers have ended.
 }
 
 // ReadBatch returns the lane's datagrams, and routes all others. It runs on the transport's goroutine.
@@ -119,7 +120,7 @@ func (l *lane) ReadBatch(ms []ipv4.Message, flags int) (int, error) {
 	for {
 		closed := l.closed.Load()
 		var turn chan struct{}
-		if l.port.reader() == l && !closed {
+		if (l.port.reader() == l || l.hasTurn && l.Buffered()) && !closed {
 			turn = l.port.turn
 		} else if l.hasTurn {
 			l.hasTurn = false
@@ -138,9 +139,9 @@ func (l *lane) ReadBatch(ms []ipv4.Message, flags int) (int, error) {
 			}
 			continue
 		}
-		n, err := l.socket.ReadBatch(ms, flags)
+		n, err := l.Socket.ReadBatch(ms, flags)
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			_ = l.socket.SetReadDeadline(time.Time{})
+			_ = l.Socket.SetReadDeadline(time.Time{})
 		} else if err != nil && n <= 0 {
 			return 0, err
 		} else if n = l.filter(ms[:n]); n > 0 {

@@ -10,12 +10,13 @@ import (
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/quicnet/admit"
 	"github.com/pharos-lb/pharos/proxy/quicnet/route"
+	"github.com/pharos-lb/pharos/proxy/quicnet/udpio"
 )
 
 // port is a UDP socket with its connections. It stays open until its last acceptor has stopped and its last connection has ended.
 type port struct {
 	address netip.AddrPort
-	socket  *socket
+	socket  *udpio.Socket
 	mesh    *route.Mesh
 	turn    chan struct{} // has a value while no lane reads the socket
 
@@ -28,7 +29,7 @@ type port struct {
 	reading atomic.Bool // false: datagrams are left to whoever else has the socket
 }
 
-func newPort(s *socket, address netip.AddrPort, mesh *route.Mesh) *port {
+func newPort(s *udpio.Socket, address netip.AddrPort, mesh *route.Mesh) *port {
 	p := &port{address: address, socket: s, mesh: mesh, turn: make(chan struct{}, 1)}
 	p.turn <- struct{}{}
 	p.lanes.Store(new([]*lane))

@@ -5,17 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/loop/clock"
+	"github.com/pharos-lb/pharos/proxy/loop/cores"
 	"github.com/pharos-lb/pharos/proxy/quicnet/admit"
 	"github.com/pharos-lb/pharos/proxy/quicnet/route"
+	"github.com/pharos-lb/pharos/proxy/quicnet/udpio"
 )
 
 // Server has the QUIC ports of a process.
@@ -54,12 +56,11 @@ type Acceptor struct {
 
 // Acceptor returns an acceptor for a bound UDP socket, whose descriptor it owns. It does nothing until Start.
 func (s *Server) Acceptor(fd int, address netip.AddrPort, owner *listener.Listener) (*Acceptor, error) {
-	file := os.NewFile(uintptr(fd), address.String())
-	defer file.Close()
+	defer unix.Close(fd)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ports[address] == nil {
-		if err := s.open(file, address); err != nil {
+		if err := s.open(fd, address); err != nil {
 			s.sweep()
 			return nil, fmt.Errorf("serve QUIC: %w", err)
 		}
@@ -69,7 +70,7 @@ func (s *Server) Acceptor(fd int, address netip.AddrPort, owner *listener.Listen
 	return &Acceptor{server: s, port: p, owner: owner}, nil
 }
 
-func (s *Server) open(file *os.File, address netip.AddrPort) error {
+func (s *Server) open(fd int, address netip.AddrPort) error {
 	if s.idle == nil {
 		if err := s.mesh.Open(s.cluster()); err != nil {
 			return err
@@ -78,11 +79,12 @@ func (s *Server) open(file *os.File, address netip.AddrPort) error {
 		s.idle = idle
 		s.watching.Go(func() { s.watch(idle) })
 	}
-	conn, err := net.FilePacketConn(file)
+	socket, err := udpio.New(fd)
 	if err != nil {
 		return err
 	}
-	p := newPort(newSocket(conn.(*net.UDPConn)), address, s.mesh)
+	cores.MakeRoomForQUIC()
+	p := newPort(socket, address, s.mesh)
 	if err := p.use(s.mesh.Key(), s.admission); err != nil {
 		return errors.Join(err, p.socket.Close())
 	}
@@ -135,7 +137,7 @@ func (s *Server) Dup(address netip.AddrPort) (fd int, ok bool) {
 	if p == nil {
 		return 0, false
 	}
-	return p.socket.dup()
+	return p.socket.Dup()
 }
 
 // Close ends all connections, and closes the ports.

@@ -32,6 +32,12 @@ func MakeRoom() { makeRoom() }
 
 var makeRoom = sync.OnceFunc(func() { runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + room) })
 
+// MakeRoomForQUIC raises GOMAXPROCS, so that the goroutines of quic-go can use every CPU. They do most of the work
+// of HTTP/3, while the event loops keep their own Ps even when they wait. Only its first call has an effect.
+func MakeRoomForQUIC() { makeRoomForQUIC() }
+
+var makeRoomForQUIC = sync.OnceFunc(func() { runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + max(count-room, 0)) })
+
 // udp counts the Ps that were added for the loops of UDP.
 var udp struct {
 	sync.Mutex
