@@ -21,9 +21,14 @@ const (
 	deadAfter = time.Minute
 )
 
+// smallestInitial is the least that a client must send (RFC 9000 section 14.1). quic-go checks the amplification limit before
+// each packet, so three larger answers would exceed it.
+const smallestInitial = 1200
+
 func connectionLimits() *quic.Config {
 	return &quic.Config{
 		HandshakeIdleTimeout: handshakeSilence, MaxIdleTimeout: deadAfter, KeepAlivePeriod: keepAlive,
+		InitialPacketSize:  smallestInitial,
 		MaxIncomingStreams: mostStreams, MaxIncomingUniStreams: 8,
 		InitialStreamReceiveWindow: streamWindow, MaxStreamReceiveWindow: mostStreamWindow,
 		InitialConnectionReceiveWindow: connectionWindow, MaxConnectionReceiveWindow: mostWindowsOfOne,
