@@ -63,6 +63,8 @@ const (
 	Resets  Kind = "resets"  // clients take back each request by HTTP/2 at once
 	Greedy  Kind = "greedy"  // one client asks without a pause, by many connections
 	Syns    Kind = "syns"    // connections are begun that nobody ends
+
+	Initials Kind = "initials" // like Syns, with QUIC handshakes
 )
 
 // RouterStop stops the router's routing daemons, and is reverted by starting them. It

@@ -97,7 +97,7 @@ func Scenarios() []Scenario {
 		rollingRestart(), rollingUpgrade(), cpuStarve(), memoryPressure(), oomKill(), descriptorsExhausted(), clockJump(),
 		packetLoss(), latency(), routerRestart(), arpConflict(), gossipCut(), leave(), migrate(),
 		burst(), slowLoris(), connectionFlood(), largeBodies(),
-		slowBodies(), slowReaders(), synFlood(), http2Resets(), greedyClient(),
+		slowBodies(), slowReaders(), synFlood(), quicFlood(), http2Resets(), greedyClient(),
 		backendKill(), backendFlap(), backendSlow(), backendErrors(), Cascade(), allDown(),
 		siteLoss(), siteDrain(),
 	}

@@ -71,6 +71,14 @@ func synFlood() Scenario {
 in a lab.`, Syns)
 }
 
+func quicFlood() Scenario {
+	s := flood("quic-flood", "10,000 QUIC handshakes a second that never finish",
+		`Sends 10,000 valid QUIC Initial packets a second from unused, spoofed addresses. The probes use HTTP/3, each with a new
+connection and without a token, so they get Retry too. This drill runs only in a lab.`, Initials)
+	s.HTTP3 = true
+	return s
+}
+
 func http2Resets() Scenario {
 	return flood("http2-resets", "clients send HTTP/2 requests and cancel each one immediately",
 		`Makes 5 clients send HTTP/2 requests continuously and reset each stream immediately. Each request causes work, but
@@ -92,11 +100,11 @@ func largeBodies() Scenario {
 
 // TrafficClients has the number of clients for each kind.
 var TrafficClients = map[Kind]int{
-	Burst: 200, Loris: 1000, Flood: 3000, Bodies: 4, Uploads: 1000, Readers: 50, Resets: 5, Greedy: 100, Syns: 1,
+	Burst: 200, Loris: 1000, Flood: 3000, Bodies: 4, Uploads: 1000, Readers: 50, Resets: 5, Greedy: 100, Syns: 1, Initials: 1,
 }
 
 // OnlyInLabs reports whether a kind of traffic is for labs only: a network outside of them would take it for an attack.
-func OnlyInLabs(kind Kind) bool { return kind == Syns || kind == Resets }
+func OnlyInLabs(kind Kind) bool { return kind == Syns || kind == Initials || kind == Resets }
 
 // ExtraTraffic returns an injector that starts the additional clients. command returns a command
 // that runs pharos with these arguments on the client's machine.

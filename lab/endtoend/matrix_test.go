@@ -101,6 +101,7 @@ var ofServers = []drillRow{
 	{name: "slow-bodies"},
 	{name: "slow-readers"},
 	{name: "syn-flood"},
+	{name: "quic-flood"},
 	{name: "http2-resets"},
 	{name: "greedy-client"},
 }

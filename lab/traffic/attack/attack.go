@@ -41,12 +41,15 @@ const (
 	Resets  Kind = "resets"  // each asks by HTTP/2 without a pause, and takes each request back; in a lab only
 	Greedy  Kind = "greedy"  // each asks without a pause: many connections of one client
 	Syns    Kind = "syns"    // each begins 10,000 connections a second for which no address answers; in a lab only
+
+	Initials Kind = "initials" // like Syns, with QUIC handshakes; in a lab only
 )
 
 // kinds has the function that opens and uses one connection, for each kind of traffic.
 var kinds = map[Kind]func(*Attack, context.Context) error{
 	Burst: (*Attack).burst, Loris: (*Attack).loris, Flood: (*Attack).flood, Bodies: (*Attack).bodies,
 	Uploads: (*Attack).uploads, Readers: (*Attack).readers, Resets: (*Attack).resets, Greedy: (*Attack).greedy, Syns: (*Attack).syns,
+	Initials: (*Attack).initials,
 }
 
 // Config describes the traffic, and limits it.
@@ -64,7 +67,7 @@ func (c Config) Validate() error {
 	if kinds[c.Kind] == nil {
 		errs = append(errs, fmt.Errorf("kind: %q is not one of %v", c.Kind, slices.Sorted(maps.Keys(kinds))))
 	}
-	if (c.Kind == Syns || c.Kind == Resets) && !netns.Inside() {
+	if (c.Kind == Syns || c.Kind == Initials || c.Kind == Resets) && !netns.Inside() {
 		errs = append(errs, fmt.Errorf("kind: %s runs only in the network of a lab", c.Kind))
 	}
 	if !c.Target.IsValid() || c.Target.Port() == 0 {

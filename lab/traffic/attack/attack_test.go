@@ -89,7 +89,7 @@ func TestAttacks(t *testing.T) {
 
 // Some kinds are for the network of a lab. The tests run in the machine's own.
 func TestSomeFloodsTakePlaceInLabsOnly(t *testing.T) {
-	for _, kind := range []Kind{Syns, Resets} {
+	for _, kind := range []Kind{Syns, Initials, Resets} {
 		_, err := New(Config{Kind: kind, Target: netip.MustParseAddrPort("127.0.0.1:1"), Connections: 1, Duration: time.Second})
 		if err == nil || !strings.Contains(err.Error(), "only in the network of a lab") {
 			t.Errorf("%s: %v", kind, err)
