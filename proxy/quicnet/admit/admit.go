@@ -75,7 +75,15 @@ type door struct {
 // which an observer could replay (RFC 8470).
 func (a *Admission) Listen(t *quic.Transport, port Port) error {
 	d := &door{Admission: a, port: port}
-	t.VerifySourceAddress, t.ConnContext = d.needsProof, d.begin
+	queued := newRetries()
+	t.ConnContext, t.Tracer = d.begin, queued
+	t.VerifySourceAddress = func(source net.Addr) bool {
+		needed := d.needsProof(source)
+		if needed {
+			queued.await()
+		}
+		return needed
+	}
 	// This configuration has no certificate, so it refuses the clients for which tlsFor has none.
 	refusing := &tls.Config{GetConfigForClient: d.tlsFor, NextProtos: protocols, SessionTicketsDisabled: true}
 	accepted, err := t.Listen(refusing, connectionLimits())

@@ -229,6 +229,22 @@ func TestAFloodOfInitialsGetsRetryAndCountsAgainstNobody(t *testing.T) {
 	}
 }
 
+func TestABurstLosesNoRetry(t *testing.T) {
+	simulate(t, func(t *testing.T, r *rig) {
+		r.listener.Denied.Change([]netip.Prefix{netip.MustParsePrefix("198.18.0.0/15")}, nil)
+		r.locked(func() { r.deaf["198.18.0.1"] = true })
+		from := r.transport("198.18.0.1")
+		initial := append([]byte("\xc0\x00\x00\x00\x01\x08anyoneID\x00\x00\x44\x9e"), make([]byte, 1182)...) // A Retry needs only the header.
+		const burst = 500
+		for range burst {
+			_ = r.PerfectRouter.SendPacket(simnet.Packet{From: from.Conn.LocalAddr(), To: serverAddress, Data: initial})
+		}
+		if synctest.Wait(); r.retried() != burst {
+			t.Error("not all packets got Retry")
+		}
+	})
+}
+
 func TestRealClientsGetNoRetry(t *testing.T) {
 	simulate(t, func(t *testing.T, r *rig) {
 		for range 3 { // More clients than places come within the time for which a failed one keeps its place.
