@@ -108,8 +108,8 @@ func (d *door) needsProof(source net.Addr) bool {
 		return true // The refusal is counted, so it must be the client's own.
 	}
 	d.mu.Lock()
-	full := d.places.unproved >= mostUnproved
-	warn := full && time.Since(d.warned) >= time.Minute
+	crowded := d.places.crowded(time.Now())
+	warn := d.places.unproved >= mostUnproved && time.Since(d.warned) >= time.Minute
 	if warn {
 		d.warned = time.Now()
 	}
@@ -117,7 +117,7 @@ func (d *door) needsProof(source net.Addr) bool {
 	if warn {
 		d.log.Warn("many QUIC handshakes are incomplete, as in a flood with forged sources, so new clients must first prove their address (Retry)")
 	}
-	return full
+	return crowded
 }
 
 var errRefused = errors.New("the connection is refused")
@@ -158,7 +158,7 @@ func (d *door) begin(ctx context.Context, info *quic.ClientInfo) (context.Contex
 func (d *door) complete(conn *quic.Conn) {
 	c := clientOf(conn.Context())
 	c.endHandshake(func() {
-		c.leavePlace()
+		c.succeeded()
 		d.port.Connected(conn)
 		d.engine.AdoptQUIC(c.listener, conn)
 	})

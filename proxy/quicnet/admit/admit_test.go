@@ -167,7 +167,7 @@ func (r *rig) forge(from, protocol string, n int) {
 	r.locked(func() { r.deaf[from] = true })
 	for range n {
 		t := r.transport(from)
-		ctx, cancel := context.WithTimeout(r.t.Context(), time.Millisecond)
+		ctx, cancel := context.WithTimeout(r.t.Context(), unprovedEvery)
 		_, _ = t.Dial(ctx, serverAddress, clientTLS(protocol), &quic.Config{InitialPacketSize: 1200})
 		cancel()
 	}
@@ -217,7 +217,7 @@ func TestAFloodOfInitialsGetsRetryAndCountsAgainstNobody(t *testing.T) {
 				if r.connect("203.0.113.1"); r.retried() == 0 {
 					t.Error("a client got no Retry during the flood")
 				}
-				time.Sleep(2 * handshakeSilence)
+				time.Sleep(3 * handshakeSilence)
 				if r.connect("203.0.113.1"); r.retried() != 0 {
 					t.Error("a client got Retry after the flood")
 				}
@@ -312,17 +312,31 @@ func TestAFullNodeRefusesConnections(t *testing.T) {
 	})
 }
 
+func TestAFloodGetsItsHandshakesOneByOne(t *testing.T) {
+	var p places
+	now := time.Now()
+	for !p.crowded(now) {
+		p.take(netip.Addr{}, false, now)
+	}
+	if p.unproved != unprovedBurst || p.crowded(now.Add(unprovedEvery)) {
+		t.Errorf("%d handshakes began at once, and then the places are %+v", p.unproved, p)
+	}
+	if first, second := p.freeAt(now), p.freeAt(now); first.Sub(now) != handshakeSilence || second.Sub(first) != handshakeSilence/mostUnproved {
+		t.Errorf("two places are free after %v and %v", first.Sub(now), second.Sub(now))
+	}
+}
+
 func TestAFewClientsCannotTakeAllPlaces(t *testing.T) {
 	var p places
 	for client := 0; p.proved < mostProved; client++ {
 		got := 0
-		for ; p.take(netip.AddrFrom16([16]byte{0x20, 7: byte(client), 15: byte(got)}), true); got++ { // in one /64
+		for ; p.take(netip.AddrFrom16([16]byte{0x20, 7: byte(client), 15: byte(got)}), true, time.Now()); got++ { // in one /64
 		}
 		if want := map[bool]int{true: mostOfOne, false: fewOfOne}[client < 4]; got != want {
 			t.Fatalf("client %d got %d places, want %d", client, got, want)
 		}
 	}
-	if p.take(netip.MustParseAddr("203.0.113.1"), true) {
+	if p.take(netip.MustParseAddr("203.0.113.1"), true, time.Now()) {
 		t.Error("there is a place beyond the limit")
 	}
 }

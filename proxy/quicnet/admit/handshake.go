@@ -19,6 +19,9 @@ const (
 	// mostUnproved is how many clients may be in a handshake without having proved their address. One that fails keeps
 	// its place for handshakeSilence. So a flood gets 51 handshakes a second, and the rate of real clients has no limit.
 	mostUnproved = 256
+	// Beyond a burst, these places are taken only one at a time, so that real clients do not wait behind the first
+	// handshakes of a flood. A handshake that succeeds does not count.
+	unprovedBurst, unprovedEvery = 64, 2 * time.Millisecond
 	// mostProved is the limit for the other handshakes, as for TCP.
 	mostProved = 4096
 	// One client may have mostOfOne of these, and only fewOfOne once half are taken. So a few clients cannot take all.
@@ -31,12 +34,34 @@ const (
 type places struct {
 	unproved, proved int
 	byClient         map[netip.Addr]int // the proved ones, by shed.Client
+	paidOff          time.Time          // From then on, a whole burst may come.
+	freed            time.Time          // when the last place of a failed handshake becomes free
+}
+
+// crowded reports whether clients must prove their address.
+func (p *places) crowded(now time.Time) bool {
+	return p.unproved >= mostUnproved || p.paidOff.Sub(now) >= unprovedBurst*unprovedEvery
+}
+
+// freeAt returns when the place of an unproved handshake that has failed becomes free. The places that a flood has
+// taken together become free one by one, or it would come in waves.
+func (p *places) freeAt(began time.Time) time.Time {
+	p.freed = latest(p.freed.Add(handshakeSilence/mostUnproved), began.Add(handshakeSilence))
+	return p.freed
+}
+
+func latest(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }
 
 // take counts a handshake, if there is room for it.
-func (p *places) take(address netip.Addr, proved bool) bool {
+func (p *places) take(address netip.Addr, proved bool, now time.Time) bool {
 	if !proved {
 		p.unproved++ // needsProof has checked the limit. Each other transport may have added one since.
+		p.paidOff = latest(p.paidOff, now).Add(unprovedEvery)
 		return true
 	}
 	key := shed.Client(address)
@@ -85,7 +110,7 @@ func (c *client) takePlace() bool {
 	c.began = time.Now()
 	c.admission.mu.Lock()
 	defer c.admission.mu.Unlock()
-	return c.admission.places.take(c.address, c.proved)
+	return c.admission.places.take(c.address, c.proved, c.began)
 }
 
 func (c *client) leavePlace() {
@@ -102,12 +127,22 @@ func (c *client) endHandshake(outcome func()) {
 	})
 }
 
+// succeeded ends a handshake that is complete.
+func (c *client) succeeded() {
+	c.admission.mu.Lock()
+	defer c.admission.mu.Unlock()
+	p := &c.admission.places
+	if p.leave(c.address, c.proved); !c.proved {
+		p.paidOff = p.paidOff.Add(-unprovedEvery)
+	}
+}
+
 // failed ends a handshake that has not led to a connection.
 func (c *client) failed(cause error) {
 	l := c.listener
 	if closed, ok := errors.AsType[*quic.ApplicationError](cause); ok && closed.Remote { // It was complete, and the client has left at once.
 		l.Accepted.Add(1)
-		c.leavePlace()
+		c.succeeded()
 		return
 	}
 	// An unproved client that stays silent is like a SYN without an answer, which is not counted either.
@@ -115,7 +150,9 @@ func (c *client) failed(cause error) {
 		l.HandshakeFailed()
 	}
 	if !c.proved {
-		time.AfterFunc(handshakeSilence-time.Since(c.began), c.leavePlace)
+		c.admission.mu.Lock()
+		defer c.admission.mu.Unlock()
+		time.AfterFunc(time.Until(c.admission.places.freeAt(c.began)), c.leavePlace)
 		return
 	}
 	l.Tally.Note(true, 0)
