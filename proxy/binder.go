@@ -84,14 +84,18 @@ func (bd *binder) prepare(config Config, old *state) (map[bindKey]*binding, erro
 	var bound []*listener.Socket
 	fail := func(l Listener, failed bindKey, err error) error {
 		for key, b := range next {
-			if b != old.bindings[key] {
+			was := old.bindings[key]
+			if b != was {
 				b.accept.Stop()
+			}
+			if was != nil && was.protocol == UDP && b.protocol == overQUIC {
+				was.accept.Start() // It restores the options of the socket.
 			}
 		}
 		for _, s := range bound {
 			_ = s.Close()
 		}
-		return &BindError{Listener: l.Name, Address: failed.address, Err: err}
+		return &BindError{Listener: l.Name, Address: failed.address, UDP: failed.udp, Err: err}
 	}
 	before := make(map[string]*Listener, len(old.config.Listeners))
 	for i := range old.config.Listeners {
@@ -173,8 +177,11 @@ func (bd *binder) switchOver(old, next map[bindKey]*binding) {
 		if was != nil {
 			was.accept.Stop()
 		}
-		if b.protocol == UDP {
+		switch b.protocol { // What lingers on the socket must not take the new owner's datagrams.
+		case UDP:
 			bd.dispatcher.forwarders.quic.Cede(b.socket.Address())
+		case overQUIC:
+			bd.dispatcher.forwarders.udp.Cede(b.socket.Address())
 		}
 		b.accept.Start()
 		bd.log.Info("listening", "listener", b.owner.Name, "address", b.socket.Address(), "protocol", string(b.protocol))
@@ -257,6 +264,7 @@ func (l *Listener) mustReconnect(next *Listener) bool {
 type BindError struct {
 	Listener string
 	Address  netip.AddrPort
+	UDP      bool
 	Err      error
 }
 
@@ -268,7 +276,11 @@ func (e *BindError) Error() string {
 	case errors.Is(e.Err, syscall.EACCES):
 		why = "not permitted: ports below 1024 need root or CAP_NET_BIND_SERVICE (" + why + ")"
 	}
-	return fmt.Sprintf("listener %s: bind %v: %s", e.Listener, e.Address, why)
+	at := e.Address.String()
+	if e.UDP {
+		at = "UDP " + at
+	}
+	return fmt.Sprintf("listener %s: bind %s: %s", e.Listener, at, why)
 }
 
 // Unwrap returns the system's error.

@@ -123,6 +123,17 @@ func (d *Datagrams) Dup(address netip.AddrPort) (fd int, ok bool) {
 	return fd, err == nil
 }
 
+// Cede stops reading at an address that QUIC has taken over. Its flows only forward the remaining answers of their servers.
+func (d *Datagrams) Cede(address netip.AddrPort) {
+	d.mu.Lock()
+	p := d.sockets[address]
+	d.mu.Unlock()
+	done := make(chan struct{})
+	if p != nil && p.post(func() { p.listen(false); close(done) }) {
+		<-done
+	}
+}
+
 // Start begins to accept new flows. It returns at once.
 func (a *PacketAcceptor) Start() {
 	a.started = true
