@@ -121,7 +121,7 @@ func (s *Stream) head(payload []byte, end, now bool) {
 		return
 	}
 	if !now && (req.ContentLength == 0 || req.ContentLength < 0 && !req.Continue && http1.Idempotent(req.Method) && string(req.Method) != "PUT") {
-		in.section, in.waits = append(in.section[:0], payload...), true
+		in.section, in.left, in.waits = append(in.section[:0], payload...), req.ContentLength, true
 		return
 	}
 	in.phase, in.left, in.section, in.waits = awaitBody, req.ContentLength, nil, false
@@ -145,7 +145,7 @@ func (s *Stream) decode(payload []byte) *http2.Section {
 // data checks a piece of a DATA frame, and reports whether it adds to the body.
 func (s *Stream) data(piece http3.Piece) bool {
 	in, n := &s.in, int64(len(piece.Payload))
-	if in.waits && n > 0 {
+	if in.waits && n > 0 && in.left != 0 {
 		s.head(in.section, false, true)
 	}
 	switch {

@@ -103,15 +103,18 @@ func (s *Stream) Reset(code http2.Code) {
 func (s *Stream) cancel(code http3.Code) {
 	if !s.out.closed {
 		s.closeOutput()
-		s.quic.CancelWrite(quic.StreamErrorCode(code))
+		if !s.conn.ended { // A reset could overtake the reason for which the connection ends.
+			s.quic.CancelWrite(quic.StreamErrorCode(code))
+		}
 	}
 	s.stopReading(code)
 }
 
 func (s *Stream) stopReading(code http3.Code) {
 	if !s.in.ended {
-		s.endInput()
-		s.quic.CancelRead(quic.StreamErrorCode(code))
+		if s.endInput(); !s.conn.ended {
+			s.quic.CancelRead(quic.StreamErrorCode(code))
+		}
 	}
 	s.leave()
 }
