@@ -192,7 +192,7 @@ func TestBadHTTP3Requests(t *testing.T) {
 
 func TestHTTP3Floods(t *testing.T) {
 	p := start(t, oneHTTPS(t, func(_ http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/wait" {
+		if _, _ = io.Copy(io.Discard, r.Body); r.URL.Path == "/wait" { // net/http notices a close only after the body.
 			<-r.Context().Done()
 		}
 	}))
