@@ -6,8 +6,9 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/quic-go/quic-go"
+
 	"github.com/pharos-lb/pharos/proxy/budget"
-	"github.com/pharos-lb/pharos/proxy/l7/h3"
 	"github.com/pharos-lb/pharos/proxy/loop"
 	"github.com/pharos-lb/pharos/proxy/quicnet/admit"
 	"github.com/pharos-lb/pharos/proxy/step/cache"
@@ -109,7 +110,7 @@ func (f *forwarders) clientBytes() int64 {
 
 // heldByQUIC estimates the buffers that quic-go has for a client. Like the kernel's for TCP, they are hidden from its session.
 func heldByQUIC(client loop.Conn) int {
-	if c, ok := client.(*h3.Conn); ok {
+	if c, ok := client.(interface{ QUIC() *quic.Conn }); ok { // It is wrapped after a migration.
 		return admit.Held(c.QUIC())
 	}
 	return 0

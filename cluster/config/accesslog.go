@@ -42,7 +42,7 @@ const (
 	LogListener  LogField = "listener"   // the listener's name
 	LogClient    LogField = "client"     // the client's address and port, as a trusted proxy reports it
 	LogProxiedBy LogField = "proxied_by" // the address of that proxy
-	LogProtocol  LogField = "protocol"   // HTTP/1.0, HTTP/1.1, HTTP/2.0, tcp, tls or udp
+	LogProtocol  LogField = "protocol"   // HTTP/1.0, HTTP/1.1, HTTP/2.0, HTTP/3.0, tcp, tls or udp
 	LogTLS       LogField = "tls"        // true if the client connected with TLS
 	LogUser      LogField = "user"       // the user that auth authenticated
 	LogMethod    LogField = "method"     // the request's method

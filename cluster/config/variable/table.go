@@ -123,7 +123,7 @@ var table = []Definition{
 		Read: func(dst []byte, r Request, _ string) []byte { return append(dst, r.Names().Node...) },
 	},
 	{
-		Name: "http.version", Description: "the client's HTTP version: HTTP/1.0, HTTP/1.1 or HTTP/2.0",
+		Name: "http.version", Description: "the client's HTTP version: HTTP/1.0, HTTP/1.1, HTTP/2.0 or HTTP/3.0",
 		Read: func(dst []byte, r Request, _ string) []byte { return append(dst, r.Protocol()...) },
 	},
 	{
