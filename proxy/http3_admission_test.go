@@ -3,6 +3,7 @@ package proxy
 import (
 	"context"
 	cryptotls "crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 	"github.com/quic-go/quic-go/http3"
+	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/proxy/budget"
 	"github.com/pharos-lb/pharos/proxy/limit/sources"
@@ -29,6 +31,10 @@ func admittingQUIC(t *testing.T, h http.HandlerFunc) Config {
 
 // visitByQUIC makes a connection that stays open, and returns the status of a request or the error.
 func visitByQUIC(t *testing.T, p *Proxy, client *cryptotls.Config) (*quic.Conn, string) {
+	return uploadByQUIC(t, p, client, nil)
+}
+
+func uploadByQUIC(t *testing.T, p *Proxy, client *cryptotls.Config, body io.Reader) (*quic.Conn, string) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	if client = client.Clone(); client.NextProtos == nil {
@@ -39,7 +45,7 @@ func visitByQUIC(t *testing.T, p *Proxy, client *cryptotls.Config) (*quic.Conn, 
 		return nil, err.Error()
 	}
 	t.Cleanup(func() { _ = c.CloseWithError(0, "") })
-	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "https://web.example/", nil)
+	req, _ := http.NewRequestWithContext(ctx, http.MethodPost, "https://web.example/", body)
 	res, err := new(http3.Transport).NewClientConn(c).RoundTrip(req)
 	if err != nil {
 		return c, err.Error()
@@ -182,21 +188,16 @@ func TestADrainWaitsForAQUICHandshake(t *testing.T) {
 	}
 }
 
-func TestTheMemoryBudgetFindsWhatQUICHolds(t *testing.T) {
-	config := admittingQUIC(t, named("a"))
-	config.Listeners[0].HTTP.Header = time.Hour
+// quic-go does not tell whether it still holds the bytes of an upload.
+func TestTheMemoryBudgetCountsWhatQUICMayHold(t *testing.T) {
+	config := admittingQUIC(t, func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) })
+	config.Listeners[0].HTTP.Idle = time.Hour
 	p := start(t, config)
 	modest, _ := visitByQUIC(t, p, trusting(config))
-	greedy, _ := visitByQUIC(t, p, trusting(config))
-	before := p.forwarders.clientBytes()
-	s, err := greedy.OpenUniStream()
-	if err == nil {
-		_, err = s.Write(append([]byte{2}, make([]byte, 200<<10)...)) // QPACK's encoder stream
+	greedy, got := uploadByQUIC(t, p, trusting(config), strings.NewReader(strings.Repeat("x", 900<<10)))
+	if n := p.forwarders.clientBytes(); got != "200 OK" || n < 900<<10 {
+		t.Fatalf("got %s, and an estimate of %d bytes", got, n)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	proxytest.Eventually(t, "the bytes in the estimate", func() bool { return p.forwarders.clientBytes() >= before+190<<10 })
 	(&budgetEnforcer{forwarders: &p.forwarders}).resetLargest(1, 0)
 	proxytest.Eventually(t, "the reset", func() bool { return greedy.Context().Err() != nil })
 	if err := context.Cause(modest.Context()); err != nil {
@@ -207,5 +208,29 @@ func TestTheMemoryBudgetFindsWhatQUICHolds(t *testing.T) {
 	defer budget.Memory.SetLevel(budget.Normal)
 	if _, got := visitByQUIC(t, p, trusting(config)); !strings.Contains(got, "CONNECTION_REFUSED") {
 		t.Errorf("without memory: %s", got)
+	}
+}
+
+// quic-go closes a transport permanently after an error of its socket, and the self-check probes only TCP.
+func TestAQUICPortSurvivesAnErrorOfItsSocket(t *testing.T) {
+	config := admittingQUIC(t, named("a"))
+	p := start(t, config)
+	gone, closing := proxytest.UDP(t, "127.0.0.1:0", "gone")
+	_ = closing.Close()
+	for key, b := range p.state.bindings {
+		if !key.udp {
+			continue
+		}
+		fd, err := b.socket.Dup()
+		if err != nil {
+			t.Fatal(err)
+		}
+		to := &unix.SockaddrInet4{Addr: gone.Addr().As4(), Port: int(gone.Port())} // The ICMP error fails the next read.
+		if err := errors.Join(unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_RECVERR, 1), unix.Sendto(fd, nil, 0, to), unix.Close(fd)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, got := visitByQUIC(t, p, trusting(config)); got != "200 OK" {
+		t.Error(got)
 	}
 }

@@ -142,8 +142,10 @@ func (l *lane) ReadBatch(ms []ipv4.Message, flags int) (int, error) {
 		n, err := l.Socket.ReadBatch(ms, flags)
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			_ = l.Socket.SetReadDeadline(time.Time{})
-		} else if err != nil && n <= 0 {
+		} else if errors.Is(err, net.ErrClosed) {
 			return 0, err
+		} else if err != nil && n <= 0 { // After an error such as ENOMEM, quic-go would never read again.
+			time.Sleep(time.Millisecond)
 		} else if n = l.filter(ms[:n]); n > 0 {
 			return n, nil
 		}

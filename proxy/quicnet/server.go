@@ -84,10 +84,12 @@ func (s *Server) open(fd int, address netip.AddrPort) error {
 		return err
 	}
 	cores.MakeRoomForQUIC()
+	silenceQUIC()
 	p := newPort(socket, address, s.mesh)
 	if err := p.use(s.mesh.Key(), s.admission); err != nil {
 		return errors.Join(err, p.socket.Close())
 	}
+	s.checkBuffer(socket)
 	s.ports[address] = p
 	s.mesh.Add(address, p)
 	return nil
