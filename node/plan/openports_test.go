@@ -28,11 +28,13 @@ func TestOpenPorts(t *testing.T) {
 	}
 	got := OpenPorts(c, []proxy.Listener{
 		{Protocol: proxy.HTTP, Addresses: []netip.AddrPort{netip.AddrPortFrom(a[0], 80)}},
+		{Protocol: proxy.HTTPS, HTTP3: true, Addresses: []netip.AddrPort{netip.AddrPortFrom(a[0], 443)}},
 		{Protocol: proxy.UDP, Addresses: []netip.AddrPort{netip.AddrPortFrom(a[0], 53)}},
 	})
 	want := portfilter.Open{
 		Ports: map[portfilter.Port]bool{
 			{Address: a[0], Protocol: portfilter.TCP, Number: 80}: true, {Address: a[0], Protocol: portfilter.UDP, Number: 53}: true,
+			{Address: a[0], Protocol: portfilter.TCP, Number: 443}: true, {Address: a[0], Protocol: portfilter.UDP, Number: 443}: true,
 			{Address: a[0], Protocol: portfilter.TCP, Number: 25}: true, {Address: a[1], Protocol: portfilter.UDP}: true,
 		},
 		Addresses: map[netip.Addr]bool{a[2]: true, a[3]: true},

@@ -23,9 +23,11 @@ func TestHTTP3DoesTheSame(t *testing.T) {
 	t.Parallel()
 	for program, site := range map[string]string{
 		"haproxy": "frontend f\n bind :443 ssl crt DIR/ca.pem\n bind quic4@:443 ssl crt DIR/ca.pem alpn h3\n http-request deny if { path /closed }\n" +
+			" http-request deny if { path /version } HTTP_3.0 { fc_http_major gt 2 } { capture.req.ver -m str HTTP/1.1 }\n" +
 			" http-after-response set-header alt-svc 'h3=\":443\"; ma=86400'\n default_backend b\n",
 		"nginx": "server { listen 443 ssl; listen 443 quic reuseport; http3 on; quic_retry on; ssl_certificate DIR/ca.pem; ssl_certificate_key DIR/ca.pem;\n" +
-			"add_header Alt-Svc 'h3=\":$server_port\"; ma=86400' always; location = /closed { return 403; } location / { proxy_pass http://b; } }\n",
+			"add_header Alt-Svc 'h3=\":$server_port\"; ma=86400' always; location = /closed { return 403; } \n" +
+			"location = /version { if ($server_protocol = HTTP/3.0) { return 403; } return 200; } location / { proxy_pass http://b; } }\n",
 	} {
 		t.Run(program, func(t *testing.T) {
 			t.Parallel()
@@ -48,7 +50,7 @@ func TestHTTP3DoesTheSame(t *testing.T) {
 			}
 			defer transport.Close()
 			client := http.Client{Transport: transport, Timeout: time.Minute}
-			for path, want := range map[string]int{"/": http.StatusOK, "/closed": http.StatusForbidden} {
+			for path, want := range map[string]int{"/": http.StatusOK, "/closed": http.StatusForbidden, "/version": http.StatusForbidden} {
 				for _, address := range []string{"192.0.2.10:443", imported} {
 					res, err := client.Get("https://" + address + path)
 					if err != nil {

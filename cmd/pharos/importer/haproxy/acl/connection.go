@@ -59,11 +59,14 @@ func ofVersion(sample string, with comparison) (*cond.Formula, error) {
 	if sample == "fc_http_major" {
 		with.method = cmp.Or(with.method, "int")
 	}
-	return with.among("${http.version}", sample, []string{"HTTP/1.0", "HTTP/1.1", "HTTP/2.0"}, func(text string) string {
+	return with.among("${http.version}", sample, []string{"HTTP/1.0", "HTTP/1.1", "HTTP/2.0", "HTTP/3.0"}, func(text string) string {
 		version := strings.TrimPrefix(text, "HTTP/")
 		switch sample {
 		case "capture.req.ver": // HAProxy keeps only whether the version was 1.0.
-			return strings.Replace(text, "2.0", "1.1", 1)
+			if text != "HTTP/1.0" {
+				return "HTTP/1.1"
+			}
+			return text
 		case "fc_http_major":
 			return version[:1]
 		}
