@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"sync"
 
 	"github.com/pharos-lb/pharos/proxy/backend"
@@ -165,6 +166,14 @@ func (p *Proxy) QUICSteering() route.Status {
 		return route.Status{}
 	}
 	return p.forwarders.quic.Status()
+}
+
+// QUICPorts returns the UDP ports at which the proxy needs QUIC packets. A port outlasts its listener until its connections have ended.
+func (p *Proxy) QUICPorts() []netip.AddrPort {
+	if !p.forwarders.running() {
+		return nil
+	}
+	return p.forwarders.quic.Ports()
 }
 
 // Run serves until ctx ends, then closes every listener and connection at

@@ -48,11 +48,17 @@ func TestTheManualsHTTP3(t *testing.T) {
 		large := make([]byte, 16<<20)
 		_, _ = rand.Read(large)
 		r.put("large", string(large))
+		release := make(chan struct{})
 		for _, machine := range []string{"b1", "b2", "b3"} {
 			r.stops(machine, syscall.SIGKILL)
 			r.serve(machine, ":8080", func(w http.ResponseWriter, request *http.Request) {
 				switch request.URL.Path {
 				case "/large":
+					_, _ = w.Write(large)
+				case "/held":
+					fmt.Fprintln(w, "begun")
+					_ = http.NewResponseController(w).Flush()
+					<-release
 					_, _ = w.Write(large)
 				case "/echo":
 					body, _ := io.ReadAll(request.Body)
@@ -92,7 +98,12 @@ func TestTheManualsHTTP3(t *testing.T) {
 			r.does("client", "'"+strings.Join(argv, "' '")+"'", `<body id="switched">`)
 		})
 		r.chapter("http3", "off", func() {
+			held := r.leave("client", "curl -sS --http3-only --no-buffer --output held --write-out %{size_download} https://www.example.com/held")
+			r.sees("client", "cat held", "begun")
 			r.applies(strings.Replace(document, "http3: true", "", 1))
+			close(release)
+			held.ends(0, fmt.Sprint(len("begun\n")+len(large)))
+			r.sees("n1", "nft list set inet pharos_n1 ports4 >ports; grep tcp ports; test $(grep -c udp ports) = 0")
 			if said := r.does("client", "curl -sS --http3 --head https://www.example.com/", "HTTP/2 200"); strings.Contains(said, "alt-svc") {
 				r.t.Errorf("HTTP/3 is still advertised:\n%s", said)
 			}

@@ -107,7 +107,7 @@ func (r *Reconciler) apply(ctx context.Context, desired fsm.Desired) (fsm.Desire
 	after := plan.VIPAddresses(snap.Config)
 	if r.running != nil && slices.Equal(before, after) {
 		if !r.drained {
-			r.loopback.repair(r.running.Snapshot.Config) // Unlike set, it reads hundreds of addresses only if one has changed.
+			r.loopback.repair(r.running.Snapshot.Config, r.proxy.QUICPorts) // Unlike set, it reads hundreds of addresses only if one has changed.
 		}
 		return r.serveParts(ctx, desired)
 	}
@@ -176,7 +176,7 @@ func (r *Reconciler) serve(ctx context.Context, desired fsm.Desired) error {
 	r.names.Changed = false
 	// A port opens only once the proxy has it: another program may hold it.
 	if r.loopback.ports != nil {
-		r.loopback.ports.Allow(plan.OpenPorts(desired.Snapshot.Config, pc.Listeners))
+		r.loopback.allow(plan.OpenPorts(desired.Snapshot.Config, pc.Listeners), r.proxy.QUICPorts())
 	}
 	return nil
 }

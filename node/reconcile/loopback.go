@@ -9,6 +9,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/node/plan"
 	"github.com/pharos-lb/pharos/vip/addr"
+	"github.com/pharos-lb/pharos/vip/portfilter"
 )
 
 // loopback keeps the addresses of the VIPs on the loopback interface, behind their port filter.
@@ -18,6 +19,24 @@ type loopback struct {
 	logger *slog.Logger
 	errors map[netip.Addr]string // This says why an address is not on the interface.
 	placed map[netip.Addr]bool   // An address maps to true if the last successful check found it on the interface.
+
+	wanted  portfilter.Open // what the configuration opens
+	lingers bool            // More than that is open.
+}
+
+// allow opens the wanted ports, and those at which QUIC still has connections. The filter lets established TCP
+// connections pass by itself, but cannot recognize those of QUIC.
+func (l *loopback) allow(wanted portfilter.Open, quic []netip.AddrPort) {
+	l.wanted, l.lingers = wanted, false
+	for _, at := range quic {
+		if port := (portfilter.Port{Address: at.Addr(), Protocol: portfilter.UDP, Number: at.Port()}); !wanted.Ports[port] {
+			if !l.lingers {
+				l.lingers, wanted.Ports = true, maps.Clone(wanted.Ports)
+			}
+			wanted.Ports[port] = true
+		}
+	}
+	l.ports.Allow(wanted)
 }
 
 // set puts exactly these addresses on the loopback interface. If one cannot be
@@ -49,9 +68,12 @@ func (l *loopback) set(want []netip.Addr) {
 }
 
 // repair restores the addresses, their filter and the kernel settings that another program has changed. It also adds the addresses
-// that could not be added before.
-func (l *loopback) repair(c config.Config) {
+// that could not be added before, and closes the ports that QUIC has left.
+func (l *loopback) repair(c config.Config, quic func() []netip.AddrPort) {
 	l.addrs.KeepSettings()
+	if l.lingers {
+		l.allow(l.wanted, quic())
+	}
 	if l.ports != nil {
 		l.ports.Keep()
 	}

@@ -154,6 +154,8 @@ func (f fakeProxy) BeginDrain(context.Context) {
 	f.note("begin drain")
 }
 
+func (fakeProxy) QUICPorts() []netip.AddrPort { return nil }
+
 func (f fakeProxy) Dismiss(_ context.Context, listeners map[string]bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -31,7 +31,7 @@ func (r *Reconciler) step(ctx context.Context) {
 	}
 	if r.running != nil && r.frozen != silent {
 		if !r.drained && !r.stopping && r.frozen == thawed {
-			r.loopback.repair(r.running.Snapshot.Config)
+			r.loopback.repair(r.running.Snapshot.Config, r.proxy.QUICPorts)
 		}
 		r.relocate(ctx, now)
 		r.forward(ctx, now)

@@ -38,6 +38,7 @@ type dataPlane interface {
 	Status() proxy.Status
 	// Summary does the same as Status, but leaves out the servers of the pools.
 	Summary() proxy.Status
+	QUICPorts() []netip.AddrPort
 	SetPathErrors(backend.PathErrors)
 	Supplies() map[string]backend.Supply
 	Confirm(pool string, empty bool)

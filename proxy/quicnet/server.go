@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -45,6 +46,13 @@ func New(log *slog.Logger, admission *admit.Admission, node string, cluster func
 
 // Status says what became of the packets of other processes' connections.
 func (s *Server) Status() route.Status { return s.mesh.Status() }
+
+// Ports returns the addresses of the open ports, including those that only have connections left.
+func (s *Server) Ports() []netip.AddrPort {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.ports))
+}
 
 // Acceptor accepts the connections of one port for one listener.
 type Acceptor struct {
