@@ -92,6 +92,7 @@ type Result struct {
 	Site     string
 	Target   string
 	Probe    string // what the probes were, if the drill has chosen that
+	HTTP3    bool
 	Node     string
 	Started  time.Time
 	Faults   []Step // the faults of the run, all at the same time
@@ -144,12 +145,10 @@ func Run(ctx context.Context, env Environment, s Scenario, o Options, log *slog.
 	}
 	ctx = running
 	defer func() { err = errors.Join(err, end(context.WithoutCancel(ctx))) }()
-	result := Result{Scenario: s.Name, Site: env.Name(), Target: env.Target().String(), Node: r.plan.name(), Started: time.Now(), Faults: r.plan.Steps}
+	result := Result{Scenario: s.Name, Site: env.Name(), Target: env.Target().String(), HTTP3: o.HTTP3, Node: r.plan.name(), Started: time.Now(), Faults: r.plan.Steps}
 	if p, ok := probeOf(env); ok {
 		result.Probe = p.String()
 		r.say("probing %s with %s", p.Target, p)
-	} else if o.HTTP3 {
-		result.Probe = "HTTP/3"
 	}
 	history, err := r.observeOn(ctx, stage, injector)
 	if err == nil {

@@ -319,11 +319,11 @@ func (row drillRow) run(t *testing.T, s *testbed) {
 // TestTheMatrixHasEveryDrill needs no lab.
 func TestTheMatrixHasEveryDrill(t *testing.T) {
 	for _, s := range drill.Scenarios() {
-		if !slices.ContainsFunc(slices.Concat(ofNodes, ofControl, ofMachines, ofShortage, ofServers), func(row drillRow) bool { return row.name == s.Name }) {
+		if !slices.ContainsFunc(slices.Concat(ofNodes, ofControl, ofMachines, ofShortage, ofServers, ofHTTP3), func(row drillRow) bool { return row.name == s.Name }) {
 			t.Errorf("%s is in no row: `make test-drills` would not run it", s.Name)
 		}
 	}
-	for _, row := range slices.Concat(ofNodes, ofControl, ofMachines, ofShortage, ofServers, switched) {
+	for _, row := range slices.Concat(ofNodes, ofControl, ofMachines, ofShortage, ofServers, ofHTTP3, switched) {
 		if _, err := drill.Find(row.name); err != nil {
 			t.Error(err)
 		}

@@ -73,6 +73,7 @@ func differences(a, b Document) (notes []string) {
 	differ("broken", a.Entry().Node, b.Entry().Node)
 	differ("site", x.Site, y.Site)
 	differ("target", x.Target, y.Target)
+	differ("HTTP/3", fmt.Sprint(x.HTTP3), fmt.Sprint(y.HTTP3))
 	differ("probe interval", span(x.Prober.IntervalMS), span(y.Prober.IntervalMS))
 	differ("limits", x.Limits.String(), y.Limits.String())
 	differ("valid runs", fmt.Sprint(summarize(a.Runs).Valid), fmt.Sprint(summarize(b.Runs).Valid))

@@ -36,6 +36,8 @@ type Entry struct {
 	Started time.Time `json:"started"`
 	// Drill is the drill's name.
 	Drill string `json:"drill"`
+	// HTTP3 reports whether the drill probed with HTTP/3.
+	HTTP3 bool `json:"http3,omitempty"`
 	// Node is the broken nodes of all runs, as human-readable text.
 	Node string `json:"node,omitempty"`
 	// Site is the lab or the VIP that the drill tested.
@@ -62,7 +64,7 @@ type Entry struct {
 func (d Document) Entry() Entry {
 	s := summarize(d.Runs)
 	e := Entry{
-		ID: d.ID, Started: d.Started, Drill: d.first().Drill, Site: d.first().Site, By: d.By, Version: d.Version,
+		ID: d.ID, Started: d.Started, Drill: d.first().Drill, HTTP3: d.first().HTTP3, Site: d.first().Site, By: d.By, Version: d.Version,
 		Runs: len(d.Runs), Valid: d.Valid, Passed: d.Passed, Verdict: d.Verdict, LongestGapMS: s.Gap.Worst, Failed: int(s.Failed.Worst),
 	}
 	var nodes []string

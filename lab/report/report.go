@@ -53,6 +53,8 @@ type Run struct {
 	Target string `json:"target"`
 	// Probe says what the probes sent and expected, as human-readable text. Only drills of a real cluster have it.
 	Probe string `json:"probe,omitempty"`
+	// HTTP3 reports whether the probes and the held connections used HTTP/3.
+	HTTP3 bool `json:"http3,omitempty"`
 	// Node is the broken node or nodes, as human-readable text.
 	Node string `json:"node,omitempty"`
 	// Victim is the node that the verdict is about. It had to leave the next hops, or had to stay in them.

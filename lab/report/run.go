@@ -15,7 +15,7 @@ import (
 func NewRun(r drill.Result) Run {
 	v := r.Verdict
 	run := Run{
-		Drill: r.Scenario, Site: r.Site, Target: r.Target, Probe: r.Probe, Node: r.Node, Victim: r.Victim, Segment: r.Segment, Started: r.Started.UTC().Truncate(time.Millisecond),
+		Drill: r.Scenario, Site: r.Site, Target: r.Target, Probe: r.Probe, HTTP3: r.HTTP3, Node: r.Node, Victim: r.Victim, Segment: r.Segment, Started: r.Started.UTC().Truncate(time.Millisecond),
 		Valid: len(v.Invalid) == 0, Passed: v.Passed(), Invalid: reasons(v.Invalid), Broken: reasons(v.Broken),
 		Limits: Limits{
 			MaxFailed: v.Limits.MaxFailed, MaxReturnFailed: v.Limits.MaxReturnFailed, MaxCut: v.Limits.MaxCut,

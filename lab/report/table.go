@@ -51,8 +51,8 @@ func plain(text string) string {
 
 func (r Run) table(out *strings.Builder) {
 	fmt.Fprintf(out, "%s  %s, %s, VIP %s, %s\n\n", r.word(), r.name(), r.Site, r.Target, r.Started.Format("2006-01-02 15:04:05 UTC"))
-	if r.Probe != "" {
-		fmt.Fprintf(out, "Probed with %s.\n\n", r.Probe)
+	if r.Probe != "" || r.HTTP3 {
+		fmt.Fprintf(out, "Probed with %s.\n\n", cmp.Or(r.Probe, "HTTP/3"))
 	}
 	for _, why := range r.Invalid {
 		fmt.Fprintf(out, "  invalid: %s\n", why.Message)

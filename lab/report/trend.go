@@ -49,7 +49,7 @@ func TrendOf(drills []Entry) *Trend {
 	for _, e := range drills {
 		age := last.Started.Sub(e.Started)
 		switch {
-		case !e.Valid || e.Drill != last.Drill || e.Site != last.Site || e.Runs != last.Runs || age < 0:
+		case !e.Valid || e.Drill != last.Drill || e.HTTP3 != last.HTTP3 || e.Site != last.Site || e.Runs != last.Runs || age < 0:
 		case age < latestTime && len(recent) < trendRuns:
 			recent = append(recent, e.LongestGapMS)
 		case age >= latestTime && age < latestTime+beforeTime && len(before) < trendRuns:

@@ -119,3 +119,10 @@ func TestSimulatedHistories(t *testing.T) {
 		t.Errorf("of a failover that takes twice as long, %d of %d sites were warned within five weeks", found, sites)
 	}
 }
+
+func TestATrendDoesNotCompareHTTP3WithTCP(t *testing.T) {
+	drills := weeks(50, 50, 50, 50, 50, 50)
+	if drills[0].HTTP3 = true; TrendOf(drills) != nil {
+		t.Errorf("trend: %v", TrendOf(drills))
+	}
+}

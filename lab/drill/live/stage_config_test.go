@@ -142,3 +142,22 @@ func TestAllReady(t *testing.T) {
 		}
 	}
 }
+
+func TestAnHTTP3ListenerIsAddedOnlyIfThereIsNone(t *testing.T) {
+	before, like := usualConfig(), netip.AddrPortFrom(stageVIP, 80)
+	before.Listeners[0].Protocol = "http"
+	with, err := withHTTP3(before, like, config.Certificate{Name: http3Name})
+	if err != nil || !StageLeft(with) || !diff.Equal(withoutStage(with), before) {
+		t.Fatalf("the listener is not added and removed: %+v, %v", with, err)
+	}
+	if port, exists, err := HTTP3Target(with, like); port != drill.HTTP3Port || exists || err != nil {
+		t.Errorf("with a leftover: port %d, exists: %v, %v", port, exists, err)
+	}
+	if _, _, err := HTTP3Target(before, netip.AddrPortFrom(stageVIP, 81)); !errors.Is(err, drill.ErrNoFault) {
+		t.Errorf("without an HTTP listener: %v", err)
+	}
+	before.Listeners = append(before.Listeners, config.Listener{VIP: "web", Port: 443, HTTP3: true})
+	if port, exists, err := HTTP3Target(before, like); port != 443 || !exists || err != nil {
+		t.Errorf("with the user's listener: port %d, exists: %v, %v", port, exists, err)
+	}
+}

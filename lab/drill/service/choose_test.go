@@ -103,6 +103,8 @@ func TestChoose(t *testing.T) {
 		{name: "unknown UDP", listeners: listener(`"port": 514, "protocol": "udp", "pool": "plain"`), statuses: map[string]int{"GET ": -1}, refused: "--send"},
 		{name: "data", listeners: https + "," + listener(`"port": 7, "protocol": "udp", "pool": "plain"`), wish: Wish{Request: Request{Send: "ping"}}, want: "4 bytes over udp"},
 		{name: "a flood", listeners: https, wish: Wish{PlainHTTP: true}, refused: "not plain HTTP"},
+		{name: "HTTP/3", listeners: redirect + "," + listener(`"port": 443, "protocol": "https", "pool": "app", "http3": true, "tls": {}`), wish: Wish{HTTP3: true}, want: "over HTTP/3 on listener l", interval: 20 * time.Millisecond},
+		{name: "no HTTP/3", listeners: https, wish: Wish{HTTP3: true}, refused: "set http3: true"},
 		{name: "no listener", refused: "there is no listener"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -1,0 +1,275 @@
+package endtoend
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/quic-go/quic-go"
+	"github.com/quic-go/quic-go/http3"
+
+	"github.com/pharos-lb/pharos/lab/drill/inlab"
+	"github.com/pharos-lb/pharos/lab/fault"
+	"github.com/pharos-lb/pharos/lab/traffic/follow"
+	"github.com/pharos-lb/pharos/lab/traffic/record"
+)
+
+const (
+	overHTTP3 = "--http3 --interval 20ms --held 30 "
+	// quicVIP is the listener that "pharos drill stage" adds.
+	quicVIP = "198.51.100.1:8443"
+)
+
+// ofHTTP3 are the drills over HTTP/3. The lab's BFD takes 1.75 s, and without a reset a client waits for 10 s.
+var ofHTTP3 = []drillRow{
+	{name: "migrate", args: "--interval 20ms --held 30 --hold 1500ms --vip 2001:db8:100::1", core: true},
+	{name: "drain", args: overHTTP3, core: true},
+	{name: "rolling-upgrade", args: overHTTP3 + "--settle 300ms"},
+	{name: "leave", args: overHTTP3},
+	{name: "node-kill", args: overHTTP3 + "--node n3 --max-slow 5s", gap: "1s", core: true},
+	{name: "silent-loss", args: overHTTP3 + "--node n1 --max-slow 8s --settle 2s", gap: "3s", bfd: true},
+}
+
+// TestDrillMatrixOfHTTP3 runs the drills, and checks what the nodes share and must never do to each other's clients.
+func TestDrillMatrixOfHTTP3(t *testing.T) {
+	patient(t)
+	s := bringUp(t, "http3", "--topology", withPatientBFD(t))
+	s.must("n1", "pharos", "drill", "stage", "--http3-like", "198.51.100.1:80")
+	step := func(name string, f func()) {
+		t.Run(name, func(t *testing.T) { s.t = t; f() })
+		s.t = t
+	}
+	step("tickets and tokens work on another node", s.sharesTicketsAndTokens)
+	step("an apply fails no request", func() {
+		s.withQUICClients(func(*follow.Prober) {
+			s.must("n1", "pharos", "set", "listeners.drill-http3.client_limit.connections=1000", "--wait")
+		})
+	})
+	for name, verdict := range map[string]string{"drops": "drop", "rejects": "reject"} {
+		step("no reset while a firewall "+name+" all traffic between the nodes", func() { s.resetsNothingInAPartition(verdict) })
+	}
+	step("no reset while a node is frozen", s.resetsNothingOfAFrozenNode)
+	s.must("n1", "pharos", "drill", "stage", "--remove") // each drill adds it for itself
+	s.runsDrills(t, ofHTTP3)
+	if alone() {
+		s.runsDrills(t, []drillRow{{name: "rolling-restart", args: overHTTP3}, {name: "control-cut", args: overHTTP3}, {name: "partition", args: overHTTP3}})
+	}
+	if out := s.must("n1", "pharos", "get", "-o", "yaml"); strings.Contains(out, "drill-http3") {
+		t.Errorf("the drills have left their listener or certificate:\n%s", out)
+	}
+}
+
+// withQUICClients holds connections with requests in flight while do runs. None of them may fail, however long it waits.
+func (s *testbed) withQUICClients(do func(*follow.Prober)) []record.Held {
+	s.t.Helper()
+	ctx, cancel := context.WithTimeout(s.t.Context(), 2*patience)
+	defer cancel()
+	clients, err := follow.Start(ctx, s.lab.Command(ctx, "client", s.binary, "drill", "probe", "--http3", "--target", quicVIP, "--stop-with-stdin",
+		"--interval", "20ms", "--duration", "5m", "--timeout", "20s", "--held", "24", "--held-timeout", "25s", "--held-path", "/slow?ms=50"))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.awaitProbes(clients, 15)
+	do(clients)
+	s.awaitProbes(clients, 10)
+	if err := clients.Stop(ctx); err != nil {
+		s.t.Fatal(err)
+	}
+	for _, p := range clients.Record().Probes {
+		if p.Outcome == record.Reset {
+			s.t.Errorf("a new connection was reset: %+v", p)
+		}
+	}
+	held := clients.Record().Held
+	for _, h := range held {
+		if h.Outcome != record.OK && h.Outcome != record.Finished {
+			s.t.Errorf("a connection failed: %+v", h)
+		}
+	}
+	if len(held) < 24 {
+		s.t.Errorf("only %d connections were held", len(held))
+	}
+	return held
+}
+
+// awaitProbes waits for so many more answers to new connections, which come 50 times a second.
+func (s *testbed) awaitProbes(clients *follow.Prober, n int) {
+	s.t.Helper()
+	since := time.Now().UnixNano()
+	s.await(fmt.Sprint(n, " answered probes"), func() error {
+		answered := 0
+		for _, p := range clients.Record().Probes {
+			if p.Scheduled >= since && p.Outcome == record.OK {
+				answered++
+			}
+		}
+		if answered < n {
+			return fmt.Errorf("%d were answered", answered)
+		}
+		return nil
+	})
+}
+
+// resetsNothingInAPartition moves clients to nodes that cannot reach the owners of their connections, and consider them dead.
+func (s *testbed) resetsNothingInAPartition(verdict string) {
+	const others = "{ 10.0.1.2, 10.0.2.2, 10.0.3.2 }"
+	nodes := []string{"n1", "n2", "n3"}
+	s.awaitWhole()
+	var healed int64
+	held := s.withQUICClients(func(clients *follow.Prober) {
+		for _, n := range nodes {
+			s.must(n, "nft", `table inet apart { chain in { type filter hook input priority -10; iif != lo ip saddr `+others+` `+verdict+`; }; }`)
+		}
+		defer func() {
+			healed = time.Now().UnixNano()
+			for _, n := range nodes {
+				s.must(n, "nft", "delete table inet apart")
+			}
+		}()
+		if err := clients.Migrate(); err != nil {
+			s.t.Fatal(err)
+		}
+		s.await("n1 to consider the others dead", func() error {
+			if slices.ContainsFunc(s.members("n1"), func(m node) bool { return m.Alive && m.Name != "n1" }) {
+				return errors.New("one is alive")
+			}
+			return nil
+		})
+		s.awaitProbes(clients, 25)
+	})
+	stalled := map[bool]int{} // by whether they had a new ID
+	for _, h := range held {
+		if h.Moved != 0 && h.Moved < healed && h.Slowest >= healed-h.Moved {
+			stalled[h.NewID]++
+		}
+	}
+	if stalled[false] == 0 || stalled[true] == 0 {
+		s.t.Errorf("%d rebound and %d migrating connections waited for the partition to end, so the test proves nothing", stalled[false], stalled[true])
+	}
+}
+
+// resetsNothingOfAFrozenNode lets the router send a frozen node's clients to the others, after 1.75 s, and for another second.
+func (s *testbed) resetsNothingOfAFrozenNode() {
+	s.awaitWhole()
+	s.watchBFD()
+	held := s.withQUICClients(func(clients *follow.Prober) {
+		err := fault.With(s.t.Context(), inlab.Freeze(s.lab, "n2"), func(context.Context, fault.Moment, fault.Revert) error {
+			s.awaitNextHops(hop1, hop3)
+			s.awaitProbes(clients, 50)
+			return nil
+		})
+		if err != nil {
+			s.t.Fatal(err)
+		}
+	})
+	if !slices.ContainsFunc(held, func(h record.Held) bool { return h.Peer == hop2 && h.Outcome == record.OK }) {
+		s.t.Error("the frozen node has kept no connection")
+	}
+}
+
+// quicVisitor is a QUIC client that remembers its first ticket and token.
+type quicVisitor struct {
+	ticket atomic.Pointer[tls.ClientSessionState]
+	token  atomic.Pointer[quic.ClientToken]
+}
+
+type (
+	firstTicket struct{ *quicVisitor }
+	firstToken  struct{ *quicVisitor }
+)
+
+func (v firstTicket) Put(_ string, s *tls.ClientSessionState) { v.ticket.CompareAndSwap(nil, s) }
+func (v firstTicket) Get(string) (*tls.ClientSessionState, bool) {
+	return v.ticket.Load(), v.ticket.Load() != nil
+}
+func (v firstToken) Put(_ string, t *quic.ClientToken) { v.token.CompareAndSwap(nil, t) }
+func (v firstToken) Pop(string) *quic.ClientToken      { return v.token.Load() }
+
+// retryWatcher counts the Retry packets that a socket receives (RFC 9000 section 17.2.5).
+type retryWatcher struct {
+	net.PacketConn
+	retries atomic.Int32
+}
+
+func (w *retryWatcher) ReadFrom(b []byte) (int, net.Addr, error) {
+	n, from, err := w.PacketConn.ReadFrom(b)
+	if n > 0 && b[0]&0xb0 == 0xb0 {
+		w.retries.Add(1)
+	}
+	return n, from, err
+}
+
+// visit makes a request from a socket, and returns the address of its node, and whether the session was resumed.
+func (v *quicVisitor) visit(ctx context.Context, socket net.PacketConn) (peer string, resumed bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	transport := &quic.Transport{Conn: socket}
+	defer transport.Close()
+	conn, err := transport.Dial(ctx, net.UDPAddrFromAddrPort(netip.MustParseAddrPort(quicVIP)),
+		&tls.Config{ServerName: "drill.invalid", InsecureSkipVerify: true, NextProtos: []string{"h3"}, ClientSessionCache: firstTicket{v}},
+		&quic.Config{TokenStore: firstToken{v}})
+	if err != nil {
+		return "", false, err
+	}
+	defer conn.CloseWithError(quic.ApplicationErrorCode(http3.ErrCodeNoError), "")
+	request, _ := http.NewRequestWithContext(ctx, "GET", "https://drill.invalid/", nil)
+	response, err := new(http3.Transport).NewClientConn(conn).RoundTrip(request)
+	if err != nil {
+		return "", false, err
+	}
+	var answer struct{ Peer string }
+	err = json.NewDecoder(response.Body).Decode(&answer)
+	peer, _, _ = net.SplitHostPort(answer.Peer)
+	return peer, response.TLS.DidResume, err
+}
+
+func (s *testbed) sharesTicketsAndTokens() {
+	t, v := s.t, &quicVisitor{}
+	var socket *retryWatcher
+	visit := func(v *quicVisitor) (string, bool, error) {
+		if err := s.inNetworkOf("client", func() {
+			conn, err := net.ListenPacket("udp4", ":0")
+			if err != nil {
+				panic(err)
+			}
+			t.Cleanup(func() { _ = conn.Close() })
+			socket = &retryWatcher{PacketConn: conn}
+		}); err != nil {
+			t.Fatal(err)
+		}
+		return v.visit(t.Context(), socket)
+	}
+	var first string
+	s.await("a ticket and a token", func() (err error) {
+		v = &quicVisitor{}
+		if first, _, err = visit(v); err == nil && (v.ticket.Load() == nil || v.token.Load() == nil) {
+			return errors.New("one is missing")
+		}
+		return err
+	})
+	s.await("a resumed session on another node", func() error {
+		if peer, resumed, err := visit(v); err != nil || peer == first || !resumed {
+			return fmt.Errorf("%s after %s: resumed: %v, %v", peer, first, resumed, err)
+		}
+		return nil
+	})
+	// A node refuses a client only if its address is proven. So it sends a Retry unless it accepts the token.
+	s.must("n1", "pharos", "set", "listeners.drill-http3.allow=[192.0.2.0/24]", "--wait")
+	defer s.must("n1", "pharos", "set", "listeners.drill-http3.allow=[]", "--wait")
+	if _, _, err := v.visit(t.Context(), socket); err == nil || socket.retries.Load() > 0 {
+		t.Errorf("with another node's token: %d Retry packets, %v; want a refusal at once", socket.retries.Load(), err)
+	}
+	if _, _, err := new(quicVisitor).visit(t.Context(), socket); err == nil || socket.retries.Load() == 0 {
+		t.Errorf("without a token: no Retry packet, %v", err)
+	}
+}
