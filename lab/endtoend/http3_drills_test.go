@@ -30,19 +30,20 @@ const (
 	quicVIP = "198.51.100.1:8443"
 )
 
-// ofHTTP3 are the drills over HTTP/3. The lab's BFD takes 1.75 s, and without a reset a client waits for 10 s.
+// ofHTTP3 are the drills over HTTP/3. The manual shows the first two. The lab's BFD takes 1.75 s, and without a reset a client waits for 10 s.
 var ofHTTP3 = []drillRow{
 	{name: "migrate", args: "--interval 20ms --held 30 --hold 1500ms --vip 2001:db8:100::1", core: true},
+	{name: "node-kill", args: "--interval 20ms --held 30 --max-slow 5s", gap: "1s", core: true},
 	{name: "drain", args: overHTTP3, core: true},
 	{name: "rolling-upgrade", args: overHTTP3 + "--settle 300ms"},
 	{name: "leave", args: overHTTP3},
-	{name: "node-kill", args: overHTTP3 + "--node n3 --max-slow 5s", gap: "1s", core: true},
 	{name: "silent-loss", args: overHTTP3 + "--node n1 --max-slow 8s --settle 2s", gap: "3s", bfd: true},
 }
 
 // TestDrillMatrixOfHTTP3 runs the drills, and checks what the nodes share and must never do to each other's clients.
 func TestDrillMatrixOfHTTP3(t *testing.T) {
 	patient(t)
+	manual := openManual(t)
 	s := bringUp(t, "http3", "--topology", withPatientBFD(t))
 	s.must("n1", "pharos", "drill", "stage", "--http3-like", "198.51.100.1:80")
 	step := func(name string, f func()) {
@@ -52,7 +53,7 @@ func TestDrillMatrixOfHTTP3(t *testing.T) {
 	step("tickets and tokens work on another node", s.sharesTicketsAndTokens)
 	step("an apply fails no request", func() {
 		s.withQUICClients(func(*follow.Prober) {
-			s.must("n1", "pharos", "set", "listeners.drill-http3.client_limit.connections=1000", "--wait")
+			s.must("n1", "pharos", "set", "listeners.drill-http3.client_limit.connections", "1000", "--wait")
 		})
 	})
 	for name, verdict := range map[string]string{"drops": "drop", "rejects": "reject"} {
@@ -60,7 +61,12 @@ func TestDrillMatrixOfHTTP3(t *testing.T) {
 	}
 	step("no reset while a node is frozen", s.resetsNothingOfAFrozenNode)
 	s.must("n1", "pharos", "drill", "stage", "--remove") // each drill adds it for itself
-	s.runsDrills(t, ofHTTP3)
+	rows := slices.Clone(ofHTTP3)
+	for i, shown := range []string{"pharos drill run migrate", "pharos drill run node-kill --http3"} {
+		words := strings.Fields(manual.command(t, "drills", shown))
+		rows[i].name, rows[i].args = words[3], strings.Join(append(words[4:], rows[i].args), " ")
+	}
+	s.runsDrills(t, rows)
 	if alone() {
 		s.runsDrills(t, []drillRow{{name: "rolling-restart", args: overHTTP3}, {name: "control-cut", args: overHTTP3}, {name: "partition", args: overHTTP3}})
 	}
@@ -264,8 +270,8 @@ func (s *testbed) sharesTicketsAndTokens() {
 		return nil
 	})
 	// A node refuses a client only if its address is proven. So it sends a Retry unless it accepts the token.
-	s.must("n1", "pharos", "set", "listeners.drill-http3.allow=[192.0.2.0/24]", "--wait")
-	defer s.must("n1", "pharos", "set", "listeners.drill-http3.allow=[]", "--wait")
+	s.must("n1", "pharos", "set", "listeners.drill-http3.allow", "[192.0.2.0/24]", "--wait")
+	defer s.must("n1", "pharos", "unset", "listeners.drill-http3.allow", "--wait")
 	if _, _, err := v.visit(t.Context(), socket); err == nil || socket.retries.Load() > 0 {
 		t.Errorf("with another node's token: %d Retry packets, %v; want a refusal at once", socket.retries.Load(), err)
 	}

@@ -28,6 +28,8 @@ var duties = []duty{
 	{"TestTheManualsLabs", "arp", "pharos explain vip office"},
 	{"TestTheManualsLabs", "contributing", "pharos-bench proxy "},
 	{"TestTheManualsLabs", "drills", "bin/pharos "},
+	{"TestDrillMatrixOfHTTP3", "drills", "pharos drill run migrate"},
+	{"TestDrillMatrixOfHTTP3", "drills", "pharos drill run node-kill --http3"},
 	{"TestTwoSites", "drills", "pharos drill run site-"},
 	{"TestTheManualsLabs", "labs", ""},
 	{"TestTheManualsLabs", "routers", "bin/pharos "},
