@@ -192,3 +192,10 @@ func TestAFaultThatFailsAfterItWasArmedIsAnError(t *testing.T) {
 		})
 	}
 }
+
+func TestMigrateAsksNoNodeForAFault(t *testing.T) {
+	r := new(Cluster).request(drill.Scenario{Kind: drill.Migrate}, drill.Plan{Steps: []drill.Step{{Kind: drill.Migrate}}})
+	if !r.GetOutside() || len(r.GetFaults()) > 0 {
+		t.Errorf("the cluster would refuse %v", r)
+	}
+}

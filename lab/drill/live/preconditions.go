@@ -34,8 +34,8 @@ func (s *Cluster) request(scenario drill.Scenario, p drill.Plan) *pharosv1.Begin
 	}
 	r.Faults = s.faults(p)
 	_, extra := drill.TrafficClients[scenario.Kind]
-	// In the last two cases, this machine injects the fault.
-	r.Outside = doneByRouter(scenario.Kind) || s.processes != nil || extra
+	// In the last three cases, this machine injects the fault.
+	r.Outside = doneByRouter(scenario.Kind) || s.processes != nil || extra || scenario.Kind == drill.Migrate
 	return r
 }
 
