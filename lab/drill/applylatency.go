@@ -94,26 +94,46 @@ func ConfigurationFrom(get *exec.Cmd) ([]byte, error) {
 // reweigh returns two variants of a document. They differ from it, and from each other, only
 // in the weight of the first server of the first pool that has one.
 func reweigh(document []byte) (out [2][]byte, err error) {
-	var root yaml.Node
-	if err := yaml.Load(document, &root); err != nil {
-		return out, fmt.Errorf("read the cluster's configuration: %w", err)
+	root, server, err := firstServer(document)
+	if err != nil {
+		return out, err
 	}
-	for _, pool := range yamlnode.Items(&root, "pools") {
-		servers := yamlnode.Items(pool, "servers")
-		if len(servers) == 0 {
-			continue
+	for i, weight := range []int{101, 102} {
+		if err = yamlnode.Set(server, weight, "weight"); err == nil {
+			out[i], err = yaml.Dump(root)
 		}
-		for i, weight := range []int{101, 102} {
-			if err = yamlnode.Set(servers[0], weight, "weight"); err == nil {
-				out[i], err = yaml.Dump(&root)
-			}
-			if err != nil {
-				return out, fmt.Errorf("write the changed configuration: %w", err)
-			}
+		if err != nil {
+			return out, fmt.Errorf("write the changed configuration: %w", err)
 		}
-		return out, nil
 	}
-	return out, ErrNoServer
+	return out, nil
+}
+
+// withWeightOf returns the current document with the first server of another one.
+func withWeightOf(other, current []byte) ([]byte, error) {
+	_, wanted, otherErr := firstServer(other)
+	root, server, err := firstServer(current)
+	if err := errors.Join(otherErr, err); err != nil {
+		return nil, err
+	}
+	if name := yamlnode.Text(wanted, "name"); name != yamlnode.Text(server, "name") {
+		return nil, fmt.Errorf("another change has moved or removed server %s during the drill", name)
+	}
+	*server = *wanted
+	return yaml.Dump(root)
+}
+
+func firstServer(document []byte) (root, server *yaml.Node, err error) {
+	root = new(yaml.Node)
+	if err := yaml.Load(document, root); err != nil {
+		return nil, nil, fmt.Errorf("read the cluster's configuration: %w", err)
+	}
+	for _, pool := range yamlnode.Items(root, "pools") {
+		if servers := yamlnode.Items(pool, "servers"); len(servers) > 0 {
+			return root, servers[0], nil
+		}
+	}
+	return nil, nil, ErrNoServer
 }
 
 // Restore calls a function that restores the cluster's configuration, even if ctx has ended.

@@ -124,10 +124,23 @@ func (op *operator) apply(ctx context.Context, node string, document []byte) err
 	return err
 }
 
+// applyWeight applies the current configuration with the weight that a document has. The document itself may be
+// outdated: the removal of a node rotates the key that seals its secrets.
+func (op *operator) applyWeight(ctx context.Context, node string, document []byte) error {
+	current, err := ConfigurationFrom(op.control.Control(ctx, node, "get", "-o", "yaml"))
+	if err == nil {
+		document, err = withWeightOf(document, current)
+	}
+	if err != nil {
+		return err
+	}
+	return op.apply(ctx, node, document)
+}
+
 // change changes the configuration on a node, and restores it.
 func (op *operator) change(ctx context.Context, node string) error {
 	op.changed = true
-	if err := op.apply(ctx, node, op.variants[1]); err != nil {
+	if err := op.applyWeight(ctx, node, op.variants[1]); err != nil {
 		return err
 	}
 	return op.restore(ctx, node)
@@ -135,7 +148,7 @@ func (op *operator) change(ctx context.Context, node string) error {
 
 // restore restores the original configuration.
 func (op *operator) restore(ctx context.Context, node string) error {
-	err := op.apply(ctx, node, op.document)
+	err := op.applyWeight(ctx, node, op.document)
 	op.changed = op.changed && err != nil
 	return err
 }

@@ -215,3 +215,17 @@ func TestWhatAnEarlierDrillLeftIsEndedFirst(t *testing.T) {
 		}
 	}
 }
+
+// The drill leave failed in any cluster with a certificate, since the removal of a node seals all secrets again.
+func TestAChangeKeepsSecretsThatWereSealedAgain(t *testing.T) {
+	op, config, _ := newTestOperator(t)
+	if err := os.WriteFile(config, []byte(document+"certificates: [{name: www, key: resealed}]\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := op.change(t.Context(), "n1"); err != nil {
+		t.Fatal(err)
+	}
+	if after, _ := os.ReadFile(config); !strings.Contains(string(after), "resealed") || strings.Contains(string(after), "102") {
+		t.Errorf("after the change and its restoration:\n%s", after)
+	}
+}

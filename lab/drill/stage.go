@@ -75,11 +75,10 @@ func (r *run) observeOn(ctx context.Context, stage Stage, injector fault.Injecto
 		return r.observe(ctx, injector)
 	}
 	err = fault.With(ctx, stage.Comes, func(ctx context.Context, _ fault.Moment, _ fault.Revert) (err error) {
-		if r.operator != nil { // its changes must keep the service
+		if r.operator != nil { // its documents must have the service
 			if r.operator, err = newOperator(ctx, r.env); err != nil {
 				return err
 			}
-			defer func() { err = errors.Join(err, r.restore(ctx)); r.operator = nil }()
 		}
 		h, err = r.observe(ctx, injector)
 		if stage.Stands != nil && ctx.Err() == nil {

@@ -207,6 +207,10 @@ type retryWatcher struct {
 	retries atomic.Int32
 }
 
+// quic-go warns if it cannot set the buffers.
+func (*retryWatcher) SetReadBuffer(int) error  { return nil }
+func (*retryWatcher) SetWriteBuffer(int) error { return nil }
+
 func (w *retryWatcher) ReadFrom(b []byte) (int, net.Addr, error) {
 	n, from, err := w.PacketConn.ReadFrom(b)
 	if n > 0 && b[0]&0xb0 == 0xb0 {
