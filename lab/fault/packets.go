@@ -27,9 +27,10 @@ const table = "netdev pharos_drill"
 
 // Script returns a script that drops the packets with nft(8).
 func (l Loss) Script() Script {
+	devices := "devices=" + cmp.Or(l.On, `$(ip -o link show | sed -n 's/^[0-9]*: \([^:@]*\)[:@].*link\/ether.*/\1/p' | paste -sd, -)`)
 	var b strings.Builder
 	b.WriteString(`set -e
-devices=` + cmp.Or(l.On, `$(ip -o link show | sed -n 's/^[0-9]*: \([^:@]*\)[:@].*link\/ether.*/\1/p' | paste -sd, -)`) + `
+` + devices + `
 nft "table ` + table + ` {
   counter dropped { }
 `)
@@ -38,11 +39,15 @@ nft "table ` + table + ` {
 		l.chain(&b, "to", "egress", "daddr")
 	}
 	b.WriteString(`}"`)
-	return Script{
-		Break:  b.String(),
-		Revert: DeleteTable(table),
-		Count:  countPackets(table, "dropped"),
+	s := Script{Break: b.String(), Revert: DeleteTable(table), Count: countPackets(table, "dropped")}
+	if len(l.TCP)+len(l.UDP)+len(l.Of)+l.Percent == 0 && !l.OneWay {
+		// The steering program answers other nodes from tc ingress, which bypasses both nft hooks. This filter returns
+		// TC_ACT_SHOT. It cannot be added to an interface without clsact, which has no such program either.
+		each := "\nfor d in $(echo $devices | tr , ' '); do tc filter %s dev $d egress pref 7443 %s 2>/dev/null || true; done\n"
+		s.Break += fmt.Sprintf(each, "add", "bpf da bytecode '1,6 0 0 2'")
+		s.Revert = devices + fmt.Sprintf(each, "del", "bpf") + s.Revert
 	}
+	return s
 }
 
 func (l Loss) chain(b *strings.Builder, name, hook, end string) {
