@@ -30,14 +30,15 @@ const (
 	quicVIP = "198.51.100.1:8443"
 )
 
-// ofHTTP3 are the drills over HTTP/3. The manual shows the first two. The lab's BFD takes 1.75 s, and without a reset a client waits for 10 s.
+// ofHTTP3 are the drills over HTTP/3. The manual shows the first two. The lab's BFD takes 1.75 s, so a silent node's
+// clients are served in time only if they are reset.
 var ofHTTP3 = []drillRow{
 	{name: "migrate", args: "--interval 20ms --held 30 --hold 1500ms --vip 2001:db8:100::1", core: true},
-	{name: "node-kill", args: "--interval 20ms --held 30 --max-slow 5s", gap: "1s", core: true},
+	{name: "node-kill", args: "--interval 20ms --held 30", gap: "1s", core: true},
 	{name: "drain", args: overHTTP3, core: true},
 	{name: "rolling-upgrade", args: overHTTP3 + "--settle 300ms"},
 	{name: "leave", args: overHTTP3},
-	{name: "silent-loss", args: overHTTP3 + "--node n1 --max-slow 8s --settle 2s", gap: "3s", bfd: true},
+	{name: "silent-loss", args: overHTTP3 + "--node n1 --max-slow 3500ms --settle 2s", gap: "3s", bfd: true},
 }
 
 // TestDrillMatrixOfHTTP3 runs the drills, and checks what the nodes share and must never do to each other's clients.

@@ -211,7 +211,8 @@ func (h *heldConn) converseHTTP3(ctx context.Context, life *record.Held) error {
 	}
 	defer c.close()
 	life.Stage, life.Connected = record.Established, h.clock.now()
-	for {
+	// The first request is a probe's, so that the time until a client is served again has no delay of the server in it.
+	for path := h.probes.Path; ; path = h.config.Path {
 		next := h.nextPath(ctx, life)
 		err := h.within(ctx, func(ctx context.Context) error {
 			var move func() error
@@ -219,7 +220,7 @@ func (h *heldConn) converseHTTP3(ctx context.Context, life *record.Held) error {
 				c.next, move = next, func() error { return h.move(ctx, c, life) }
 			}
 			asked := h.clock.now()
-			a, err := c.ask(ctx, h.config.Path, move)
+			a, err := c.ask(ctx, path, move)
 			if err == nil {
 				err = h.note(a, life)
 			}
