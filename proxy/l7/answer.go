@@ -246,7 +246,7 @@ func (a *answer) fieldsOut(res *http1.Response) []http1.Field {
 			out = append(out, http1.Field{Name: nameHSTS, Value: h.HSTS})
 		}
 		if len(h.AltSvc) > 0 && !edits.Drops(nameAltSvc) {
-			out = x.offerHTTP3(http1.Without(out, nameAltSvc)) // A server's own offer is about the server's ports.
+			out = a.offerHTTP3(http1.Without(out, nameAltSvc)) // A server's own offer is about the server's ports.
 		}
 		if h.Via != "" && !edits.Drops(nameVia) {
 			w.viaText = http1.AppendVia(w.viaText[:0], h.Via, res.Minor, res.HTTP2)
@@ -270,7 +270,8 @@ func (a *answer) fieldsOut(res *http1.Response) []http1.Field {
 
 // offerHTTP3 adds the listener's Alt-Svc to the fields of a response, unless they have one. It names a port of the
 // client's host. So it would be wrong if the client has connected to a proxy in front, or to another listener.
-func (x *exchange) offerHTTP3(fields []http1.Field) []http1.Field {
+func (a *answer) offerHTTP3(fields []http1.Field) []http1.Field {
+	x := a.x
 	offer := x.frontend.HTTP.AltSvc
 	if len(offer) == 0 || x.request.reported || x.request.client != x.peer.Addr() || x.port != nil || accept.Introduced(x.front) {
 		return fields

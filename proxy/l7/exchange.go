@@ -241,7 +241,7 @@ func (x *exchange) shed(status int, why *step.Reason, retryAfter int) {
 	}
 	if x.request.grpc {
 		a := x.w.replies.GRPCFailure(status, why, x.request.multiplexed(), &at.HTTP)
-		a.Fields = x.offerHTTP3(http1.AppendMissing(append(a.Fields, marks...), fields))
+		a.Fields = x.answer.offerHTTP3(http1.AppendMissing(append(a.Fields, marks...), fields))
 		x.down.reply(transform.WithKept(a, kept))
 		return
 	}
@@ -249,7 +249,7 @@ func (x *exchange) shed(status int, why *step.Reason, retryAfter int) {
 	if challenge != "" {
 		a.Add("WWW-Authenticate", challenge)
 	}
-	a.Fields = x.offerHTTP3(http1.AppendMissing(append(a.Fields, marks...), fields))
+	a.Fields = x.answer.offerHTTP3(http1.AppendMissing(append(a.Fields, marks...), fields))
 	encode(a)
 	x.down.reply(transform.WithKept(reply.Sized(a), kept))
 }
@@ -269,7 +269,7 @@ func (x *exchange) reply(a *step.Answer) {
 	if a.Status >= 400 {
 		a.Fields = http1.AppendMissing(a.Fields, x.steps.failureFields())
 	}
-	a.Fields = x.offerHTTP3(a.Fields)
+	a.Fields = x.answer.offerHTTP3(a.Fields)
 	encode, kept := x.steps.encoder(), x.steps.kept()
 	x.release()
 	encode(a)
