@@ -21,7 +21,7 @@ func SteeringTable(c config.Config, self nodefile.Config, voters []store.Voter, 
 	if !wanted.On() {
 		return nil, true
 	}
-	t = &steer.Table{Port: wanted.Port, Self: self.Name, VIPs: VIPAddresses(c), FlowIdle: flowIdle(c)}
+	t = &steer.Table{Port: wanted.Port, Self: self.Name, VIPs: VIPAddresses(c), QUIC: quicPorts(c), FlowIdle: flowIdle(c)}
 	for _, v := range voters {
 		control, err := nodefile.ParseHostPort(v.Address)
 		if err != nil {
@@ -38,6 +38,20 @@ func SteeringTable(c config.Config, self nodefile.Config, voters []store.Voter, 
 	}
 	t.Interfaces = OwnInterfaces(self, Uplinks(c, self, interfaces), interfaces)
 	return t, known
+}
+
+// quicPorts returns the UDP ports of HTTP/3.
+func quicPorts(c config.Config) (ports []netip.AddrPort) {
+	for i := range c.Listeners {
+		if l := &c.Listeners[i]; l.HTTP3 {
+			if at := slices.IndexFunc(c.VIPs, func(v config.VIP) bool { return v.Name == l.VIP }); at >= 0 {
+				for _, a := range c.VIPs[at].Addresses {
+					ports = append(ports, netip.AddrPortFrom(a, l.Port))
+				}
+			}
+		}
+	}
+	return ports
 }
 
 // flowIdle returns the longest idle timeout of all UDP listeners. It is 0 if there are none.

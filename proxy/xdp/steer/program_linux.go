@@ -35,6 +35,7 @@ type program struct {
 	active  uint32 // index of the table that the program reads
 	vips    map[netip.Addr]bool
 	members map[netip.Addr]uint32
+	quic    map[netip.AddrPort]bool
 	blind   error // This says why the program cannot read sockets in TIME-WAIT. See bpf/timewait.h.
 }
 
@@ -43,7 +44,7 @@ func load() (*program, error) {
 	if err := rlimit.RemoveMemlock(); err != nil && !errors.Is(err, os.ErrPermission) {
 		return nil, fmt.Errorf("%w: lift the limit of locked memory: %w", ErrUnsupported, err)
 	}
-	p := &program{vips: map[netip.Addr]bool{}, members: map[netip.Addr]uint32{}}
+	p := &program{vips: map[netip.Addr]bool{}, members: map[netip.Addr]uint32{}, quic: map[netip.AddrPort]bool{}}
 	spec, err := loadSteer()
 	if err != nil {
 		return nil, err
@@ -125,6 +126,7 @@ type asked struct {
 func encode(t Table, a asked) steerTable {
 	self := t.slot()
 	out := steerTable{Self: uint32(self), Port: network(t.Port), Generation: network(t.generation()), Idle: uint64(t.FlowIdle), Unrest: uint64(a.unrest)}
+	out.Quic = uint64(min(len(t.QUIC), 1))
 	if t.Nodes[self].Leaving {
 		out.Leaving = 1
 	}
@@ -159,7 +161,7 @@ func (p *program) setTable(t steerTable) error {
 	return nil
 }
 
-// setSets writes the table's VIPs and members to the program's maps.
+// setSets writes the table's VIPs, members and ports to the program's maps.
 func (p *program) setSets(t Table) error {
 	vips := make(map[netip.Addr]bool, len(t.VIPs))
 	for _, a := range t.VIPs {
@@ -177,18 +179,28 @@ func (p *program) setSets(t Table) error {
 	if err := p.objects.Endings.Put(uint32(0), &endings); err != nil {
 		return fmt.Errorf("write the table of the VIPs' last bits: %w", err)
 	}
-	return errors.Join(follow(p.objects.Members, p.members, members), follow(p.objects.Vips, p.vips, vips))
+	quic := make(map[netip.AddrPort]bool, len(t.QUIC))
+	for _, a := range t.QUIC {
+		quic[a] = true
+	}
+	portOf := func(a netip.AddrPort) steerPort {
+		return steerPort{Address: addressOf(a.Addr()), Number: network(a.Port())}
+	}
+	return errors.Join(
+		follow(p.objects.Members, p.members, members, addressOf), follow(p.objects.Vips, p.vips, vips, addressOf),
+		follow(p.objects.QuicPorts, p.quic, quic, portOf),
+	)
 }
 
 // follow changes a map in the kernel from its present contents, has, to want.
-func follow[V comparable](m *ebpf.Map, has, want map[netip.Addr]V) error {
+func follow[A, V comparable, K any](m *ebpf.Map, has, want map[A]V, keyOf func(A) K) error {
 	for a := range has {
 		if _, ok := want[a]; ok {
 			continue
 		}
-		key := addressOf(a)
+		key := keyOf(a)
 		if err := m.Delete(unsafe.Pointer(&key)); err != nil && !errors.Is(err, ebpf.ErrKeyNotExist) {
-			return fmt.Errorf("take %s out of the kernel's map: %w", a, err)
+			return fmt.Errorf("take %v out of the kernel's map: %w", a, err)
 		}
 		delete(has, a)
 	}
@@ -196,12 +208,12 @@ func follow[V comparable](m *ebpf.Map, has, want map[netip.Addr]V) error {
 		if old, ok := has[a]; ok && old == v {
 			continue
 		}
-		key, value := addressOf(a), uint32(1)
+		key, value := keyOf(a), uint32(1)
 		if slot, ok := any(v).(uint32); ok {
 			value = slot
 		}
 		if err := m.Put(unsafe.Pointer(&key), value); err != nil {
-			return fmt.Errorf("put %s into the kernel's map: %w", a, err)
+			return fmt.Errorf("put %v into the kernel's map: %w", a, err)
 		}
 		has[a] = v
 	}

@@ -528,6 +528,25 @@ func TestNewFlowsOfDatagrams(t *testing.T) {
 	}
 }
 
+// QUIC is routed by the process, so it has no flows. But a closed port would answer with an ICMP error.
+func TestQUICIsSteeredOnlyWithoutASocket(t *testing.T) {
+	b := newBench(t)
+	b.table.QUIC = []netip.AddrPort{netip.AddrPortFrom(vip4, 53), netip.AddrPortFrom(vip6, 53), netip.AddrPortFrom(vip4, 443), netip.AddrPortFrom(vip6, 443)}
+	if err := b.setSets(b.table); err != nil {
+		t.Fatal(err)
+	}
+	for _, b.table.FlowIdle = range []time.Duration{0, time.Hour} {
+		b.ask(t, asked{order: []int{1, 2}, unrest: attach.Monotonic() + time.Hour})
+		for port, want := range map[uint16]uint32{53: actOK, 443: actRedirect} {
+			for _, packet := range []func(uint8, []byte) []byte{packet4, packet6} {
+				if action, _ := b.run(t, xdptest.Ethernet(packet(unix.IPPROTO_UDP, xdptest.UDP(1, port, []byte("x"))))); action != want {
+					t.Errorf("port %d, flows of %v: action %d, want %d", port, b.table.FlowIdle, action, want)
+				}
+			}
+		}
+	}
+}
+
 // Nodes send probes back, and the program records a probe that has come back.
 func TestProbes(t *testing.T) {
 	b := newBench(t)

@@ -159,3 +159,19 @@ func FuzzParseEcho(f *testing.F) {
 		}
 	})
 }
+
+// QUIC resets the connections of a node that fell silent. One that has never answered may only lack the program.
+func TestOnlyANodeThatHasAnsweredFallsSilent(t *testing.T) {
+	for _, answers := range []bool{true, false} {
+		var r reach
+		for i := range 10 {
+			next, number, big := r.next()
+			if r = next; answers && i < 3 {
+				r = r.heard(echo{number: number, big: big, seen: true})
+			}
+			if want := answers && i >= 7; r.fellSilent() != want {
+				t.Errorf("answers: %v, probe %d: fellSilent = %v", answers, number, !want)
+			}
+		}
+	}
+}

@@ -48,6 +48,8 @@ type Table struct {
 	Nodes []Node
 	// VIPs are the addresses whose packets are steered.
 	VIPs []netip.Addr
+	// QUIC has the UDP ports of HTTP/3. They have no flows: their datagrams are steered only while no socket is open.
+	QUIC []netip.AddrPort
 	// FlowIdle is the time without datagrams after which a UDP flow has ended. If it is 0,
 	// datagrams are not steered.
 	FlowIdle time.Duration

@@ -83,6 +83,12 @@ type steerPeer struct {
 	Mtu     uint32
 }
 
+type steerPort struct {
+	_       structs.HostLayout
+	Address steerAddress
+	Number  uint32
+}
+
 type steerSeen struct {
 	_    structs.HostLayout
 	Last uint64
@@ -98,6 +104,7 @@ type steerTable struct {
 	Leaving    uint64
 	Idle       uint64
 	Unrest     uint64
+	Quic       uint64
 	Awaited    struct {
 		_    structs.HostLayout
 		Word [4]uint32
@@ -117,6 +124,7 @@ const (
 	steerMapFragments    = "fragments"
 	steerMapMembers      = "members"
 	steerMapOwners       = "owners"
+	steerMapQuicPorts    = "quic_ports"
 	steerMapSearches     = "searches"
 	steerMapTables       = "tables"
 	steerMapVips         = "vips"
@@ -181,6 +189,7 @@ type steerMapSpecs struct {
 	Fragments *ebpf.MapSpec `ebpf:"fragments"`
 	Members   *ebpf.MapSpec `ebpf:"members"`
 	Owners    *ebpf.MapSpec `ebpf:"owners"`
+	QuicPorts *ebpf.MapSpec `ebpf:"quic_ports"`
 	Searches  *ebpf.MapSpec `ebpf:"searches"`
 	Tables    *ebpf.MapSpec `ebpf:"tables"`
 	Vips      *ebpf.MapSpec `ebpf:"vips"`
@@ -221,6 +230,7 @@ type steerMaps struct {
 	Fragments *ebpf.Map `ebpf:"fragments"`
 	Members   *ebpf.Map `ebpf:"members"`
 	Owners    *ebpf.Map `ebpf:"owners"`
+	QuicPorts *ebpf.Map `ebpf:"quic_ports"`
 	Searches  *ebpf.Map `ebpf:"searches"`
 	Tables    *ebpf.Map `ebpf:"tables"`
 	Vips      *ebpf.Map `ebpf:"vips"`
@@ -235,6 +245,7 @@ func (m *steerMaps) Close() error {
 		m.Fragments,
 		m.Members,
 		m.Owners,
+		m.QuicPorts,
 		m.Searches,
 		m.Tables,
 		m.Vips,

@@ -34,6 +34,7 @@ struct table {
 	__u64 leaving; /* not 0: this node drains, and may no longer have the VIPs */
 	__u64 idle;    /* of flows of datagrams, in ns; 0: datagrams stay where they come to */
 	__u64 unrest;  /* until when routers may have moved flows, in ns of the monotonic clock */
+	__u64 quic;    /* not 0: quic_ports has entries */
 	struct slots awaited; /* those of which it is not known yet whether they can be asked */
 	__u8 order[MAX_NODES]; /* slots, in the order in which they are asked; there is a way to each */
 	struct peer peers[MAX_NODES]; /* by slot */
@@ -111,6 +112,19 @@ struct {
 	__type(key, struct address);
 	__type(value, __u32); /* slot */
 } members SEC(".maps"); /* who may use the tunnel */
+
+struct port {
+	struct address address;
+	__u32 number; /* in the order of the network */
+};
+
+struct {
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(max_entries, 65536);
+	__uint(map_flags, BPF_F_NO_PREALLOC);
+	__type(key, struct port);
+	__type(value, __u32);
+} quic_ports SEC(".maps");
 
 /* ---- what it counts ---- */
 
@@ -453,7 +467,17 @@ static __always_inline int knows_udp(struct __sk_buff *skb, struct table *t, str
 
 	if (asks(skb))
 		return FORWARDED;
-	if (!t->idle || read_flow(skb, p, &f))
+	if ((!t->idle && !t->quic) || read_flow(skb, p, &f))
+		return 1;
+	if (t->quic) {
+		struct port port = {.address = f.to, .number = f.ports.to};
+
+		/* Any process can route QUIC by its connection ID. Without one, this kernel would answer with an ICMP error,
+		 * on which clients give up connections of other nodes. */
+		if (bpf_map_lookup_elem(&quic_ports, &port))
+			return served(skb, &f) ? 1 : NOT_SERVED;
+	}
+	if (!t->idle)
 		return 1;
 	now = bpf_ktime_get_ns();
 	seen = bpf_map_lookup_elem(&flows, &f);
