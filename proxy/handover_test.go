@@ -26,7 +26,12 @@ import (
 // unstarted returns a proxy that runs and serves nothing yet.
 func unstarted(t *testing.T) (p *Proxy, end func()) {
 	t.Helper()
-	p, err := New(Options{Loops: 2})
+	return unstartedWith(t, Options{Loops: 2})
+}
+
+func unstartedWith(t *testing.T, opts Options) (p *Proxy, end func()) {
+	t.Helper()
+	p, err := New(opts)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,6 +2,7 @@ package status
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/pharos-lb/pharos/bgp"
 	"github.com/pharos-lb/pharos/bgp/bfd"
+	"github.com/pharos-lb/pharos/proxy/quicnet/route"
 	"github.com/pharos-lb/pharos/proxy/xdp/steer"
 )
 
@@ -48,5 +50,12 @@ func TestSteeringWarnings(t *testing.T) {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})
+	}
+}
+
+func TestQUICWarningsNameTheCause(t *testing.T) {
+	got := quicWarnings(route.Status{Trouble: syscall.EADDRINUSE, Silent: []string{"n2"}})
+	if len(got) != 2 || !strings.HasSuffix(got[0], "address already in use") || !strings.HasPrefix(got[1], "n2 is alive") || quicWarnings(route.Status{}) != nil {
+		t.Errorf("got %q", got)
 	}
 }

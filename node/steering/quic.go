@@ -52,7 +52,7 @@ func (q *QUIC) Cluster() route.Cluster {
 	if known == nil {
 		return c
 	}
-	c.Uplinks = known.uplinks
+	c.Addresses, c.Uplinks = q.Self.AllAddresses(), known.uplinks
 	live := known.heartbeats.Members()
 	for _, v := range known.voters {
 		p := route.Peer{Name: v.Name, Tunnel: tunnel(v.Address)}

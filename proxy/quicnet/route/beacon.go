@@ -18,22 +18,26 @@ const (
 	mostBeacons = 512 // in a round
 )
 
-func (m *Mesh) sendBeacons(v *view, busy []netip.AddrPort, uplinks []string) {
+func (m *Mesh) sendBeacons(v *view, busy []netip.AddrPort, c Cluster) {
 	// Routers choose by the address, so one port of each is enough.
 	busy = slices.CompactFunc(slices.SortedFunc(slices.Values(busy), netip.AddrPort.Compare), func(a, b netip.AddrPort) bool { return a.Addr() == b.Addr() })
 	beacon := v.ring[0].sign(append([]byte{kindBeacon}, m.self[:nodeLength]...))
-	for range min(beaconsEach*(len(v.peers)+1)*len(busy)*len(uplinks), mostBeacons) {
+	for range min(beaconsEach*(len(v.peers)+1)*len(busy)*len(c.Uplinks), mostBeacons) {
 		m.beacons++
-		sendBy(uplinks[m.beacons/len(busy)%len(uplinks)], busy[m.beacons%len(busy)], beacon)
+		sendBy(c.Addresses, c.Uplinks[m.beacons/len(busy)%len(c.Uplinks)], busy[m.beacons%len(busy)], beacon)
 	}
 }
 
 // sendBy sends a datagram from a new source port. It is bound to an interface, or the kernel would deliver it to the VIP on lo.
-func sendBy(uplink string, to netip.AddrPort, message []byte) {
+func sendBy(own []netip.Addr, uplink string, to netip.AddrPort, message []byte) {
 	dialer := net.Dialer{Control: func(_, _ string, c syscall.RawConn) (err error) {
 		closed := c.Control(func(fd uintptr) { err = unix.BindToDevice(int(fd), uplink) })
 		return errors.Join(closed, err)
 	}}
+	// The kernel may choose the VIP as the source, and other nodes drop packets from their own addresses.
+	if i := slices.IndexFunc(own, func(a netip.Addr) bool { return a.Is4() == to.Addr().Is4() && a.IsGlobalUnicast() }); i >= 0 {
+		dialer.LocalAddr = net.UDPAddrFromAddrPort(netip.AddrPortFrom(own[i], 0))
+	}
 	if c, err := dialer.Dial("udp", to.String()); err == nil { // An uplink may be down, or lack the address family.
 		_ = writeNow(c.(*net.UDPConn), message)
 		_ = c.Close()

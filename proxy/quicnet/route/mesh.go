@@ -13,10 +13,11 @@ import (
 // Cluster is what a process has been told about its cluster. The zero value is a proxy on its own.
 type Cluster struct {
 	// Secrets are equal on all nodes. The first is in use, and the others are accepted.
-	Secrets [][]byte
-	Tunnel  netip.AddrPort // this node's end; invalid while it is unknown
-	Peers   []Peer
-	Uplinks []string // the interfaces through which routers are reached
+	Secrets   [][]byte
+	Tunnel    netip.AddrPort // this node's end; invalid while it is unknown
+	Peers     []Peer
+	Addresses []netip.Addr // of this node
+	Uplinks   []string     // the interfaces through which routers are reached
 	// Shared says that other processes of this node may still have connections, and need this one to read the sockets.
 	Shared bool
 }
@@ -352,6 +353,6 @@ func (m *Mesh) Step(c Cluster, busy []netip.AddrPort, used []*Key) {
 		}
 	}
 	if missed {
-		m.sendBeacons(v, busy, c.Uplinks)
+		m.sendBeacons(v, busy, c)
 	}
 }

@@ -110,8 +110,10 @@ func (s *siblings) send(o owner, message []byte) (alive bool) {
 func (s *siblings) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_ = s.listener.Close()
-	s.listener = nil
+	if s.listener != nil {
+		_ = s.listener.Close()
+		s.listener = nil
+	}
 	for c := range s.all {
 		_ = c.Close()
 	}
