@@ -48,7 +48,7 @@ func (j *judge) ofVictim(l record.Held) bool {
 }
 
 // ServedAgain demands that each client that held a connection to the victim gets an answer within this time of the
-// first step, or within [Limits].MaxSlow if that is longer. If its connection survives, its slowest request counts.
+// end of the first step, or within [Limits].MaxSlow if that is longer. If its connection survives, its slowest request counts.
 type ServedAgain struct{ Within time.Duration }
 
 func (d ServedAgain) judge(j *judge, f span) (string, time.Duration, string, *Reason) {
@@ -72,7 +72,7 @@ func (d ServedAgain) judge(j *judge, f span) (string, time.Duration, string, *Re
 		case next[l.Slot] == 0:
 			never++
 		default:
-			took = append(took, time.Duration(next[l.Slot]-fault))
+			took = append(took, max(0, j.relative(next[l.Slot])-f.from))
 		}
 	}
 	if len(took)+never == 0 {
@@ -89,7 +89,7 @@ func (d ServedAgain) judge(j *judge, f span) (string, time.Duration, string, *Re
 	case all.Max > d.Within:
 		return what, f.from, times, nil
 	}
-	return what + " (" + times + ")", all.Max, "", nil
+	return what + " (" + times + ")", f.from + all.Max, "", nil
 }
 
 // Migrated requires that every held connection has moved to a port that the router sends to another node, and was
