@@ -57,9 +57,13 @@ func TestDrillMatrixOfHTTP3(t *testing.T) {
 			s.must("n1", "pharos", "set", "listeners.drill-http3.client_limit.connections", "1000", "--wait")
 		})
 	})
-	for name, verdict := range map[string]string{"drops": "drop", "rejects": "reject"} {
-		step("no reset while a firewall "+name+" all traffic between the nodes", func() { s.resetsNothingInAPartition(verdict) })
-	}
+	const nodes = "{ 10.0.1.2, 10.0.2.2, 10.0.3.2 }"
+	const between = "ip saddr " + nodes + " ip daddr " + nodes
+	step("no reset while all traffic between the nodes is dropped", func() { s.resetsNothingInAPartition(between + " drop") })
+	step("no reset while it is rejected", func() { s.resetsNothingInAPartition(between + " reject") })
+	step("no reset while a majority misses one node", func() {
+		s.resetsNothingInAPartition(between + " ip saddr 10.0.1.2 drop; " + between + " ip daddr 10.0.1.2 drop")
+	})
 	step("no reset while a node is frozen", s.resetsNothingOfAFrozenNode)
 	s.must("n1", "pharos", "drill", "stage", "--remove") // each drill adds it for itself
 	rows := slices.Clone(ofHTTP3)
@@ -127,21 +131,22 @@ func (s *testbed) awaitProbes(clients *follow.Prober, n int) {
 	})
 }
 
-// resetsNothingInAPartition moves clients to nodes that cannot reach the owners of their connections, and consider them dead.
-func (s *testbed) resetsNothingInAPartition(verdict string) {
-	const others = "{ 10.0.1.2, 10.0.2.2, 10.0.3.2 }"
-	nodes := []string{"n1", "n2", "n3"}
+// resetsNothingInAPartition moves clients to nodes that cannot reach the owners of their connections, and consider them
+// dead. The rules are on the router, since a node's steering program sees packets before its own firewall does.
+func (s *testbed) resetsNothingInAPartition(rules string) {
 	s.awaitWhole()
+	s.await("all nodes to be alive", func() error {
+		if slices.ContainsFunc(s.members("n1"), func(m node) bool { return !m.Alive }) {
+			return errors.New("one is not")
+		}
+		return nil
+	})
 	var healed int64
 	held := s.withQUICClients(func(clients *follow.Prober) {
-		for _, n := range nodes {
-			s.must(n, "nft", `table inet apart { chain in { type filter hook input priority -10; iif != lo ip saddr `+others+` `+verdict+`; }; }`)
-		}
+		s.must("tor1", "nft", "table ip apart { chain between { type filter hook forward priority 0; "+rules+"; }; }")
 		defer func() {
 			healed = time.Now().UnixNano()
-			for _, n := range nodes {
-				s.must(n, "nft", "delete table inet apart")
-			}
+			s.must("tor1", "nft", "delete table ip apart")
 		}()
 		if err := clients.Migrate(); err != nil {
 			s.t.Fatal(err)
