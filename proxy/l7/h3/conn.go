@@ -34,6 +34,7 @@ type Handler interface {
 // Shared is what the connections of one loop share.
 type Shared struct {
 	codec   http3.Codec
+	due     []*Stream // have frames to send in this round
 	closing atomic.Int64
 }
 

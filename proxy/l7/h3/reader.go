@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"os"
-	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -13,11 +12,9 @@ import (
 // readSize is the most that a stream reads ahead of its receiver, apart from its flow control window.
 const readSize = 32 << 10
 
-var readBuffers = sync.Pool{New: func() any { return new([readSize]byte) }}
-
 // reader passes the bytes of a stream to the loop, one read at a time. Its goroutine and the loop take turns with the fields.
 type reader struct {
-	buffer *[readSize]byte
+	buffer *[]byte
 	n      int
 	err    error
 	more   chan bool // the loop wants the next read; false: no more. It is nil without a goroutine.
@@ -25,22 +22,25 @@ type reader struct {
 
 // acceptRequests accepts the streams of requests. Most have arrived completely, and need no goroutine of their own.
 func (c *Conn) acceptRequests() {
-	var complete atomic.Int64 // the ID of a stream whose end has arrived, plus 1
+	var size atomic.Int64 // of the latest stream whose end has arrived
+	ended := func(final int64) { size.Store(final) }
 	for {
 		q, err := c.quic.AcceptStream(context.Background())
 		if err != nil {
 			return
 		}
-		s, mark := &Stream{conn: c, quic: q}, int64(q.StreamID())+1
-		q.SetReceiveFinalSizeCallback(func(int64) { complete.Store(mark) })
-		if complete.Load() == mark {
+		s := &Stream{conn: c, quic: q}
+		size.Store(0)
+		q.SetReceiveFinalSizeCallback(ended)
+		if known := size.Load(); known > 0 {
 			_ = q.SetReadDeadline(time.Now().Add(time.Millisecond)) // An earlier packet may be lost.
-			s.read()
+			s.read(int(min(known, readSize)))
 			if errors.Is(s.reader.err, os.ErrDeadlineExceeded) {
 				s.reader.err = nil
 			}
 		}
 		if s.reader.err == nil {
+			q.SetReceiveFinalSizeCallback(nil) // Its end must not pass for that of a later stream.
 			s.reader.more = make(chan bool, 1)
 			go s.readOn()
 		}
@@ -49,10 +49,10 @@ func (c *Conn) acceptRequests() {
 	}
 }
 
-func (s *Stream) read() {
+func (s *Stream) read(size int) {
 	r := &s.reader
-	r.buffer = readBuffers.Get().(*[readSize]byte)
-	r.n, r.err = s.quic.Read(r.buffer[:])
+	r.buffer = borrow(size)
+	r.n, r.err = s.quic.Read((*r.buffer)[:size])
 }
 
 // readOn reads whenever the loop asks for it.
@@ -69,7 +69,7 @@ func (s *Stream) readOn() {
 		}
 		_ = s.quic.SetReadDeadline(time.Time{})
 		_, _ = s.quic.Peek(first[:]) // A silent stream holds no buffer. Read has the same error.
-		s.read()
+		s.read(readSize)
 		last := s.reader.err != nil
 		if !s.conn.loop.Post(s.received) || last {
 			return
@@ -89,14 +89,14 @@ func (s *Stream) received() {
 	buffer, n, err := r.buffer, r.n, r.err
 	r.buffer, r.n = nil, 0
 	if buffer != nil {
-		defer readBuffers.Put(buffer)
+		defer release(buffer)
 	}
 	switch {
 	case s.in.ended:
 	case err != nil && err != io.EOF:
 		s.broken(err)
 	case buffer != nil:
-		s.parse(buffer[:n], err == io.EOF)
+		s.parse((*buffer)[:n], err == io.EOF)
 	}
 	if s.in.phase == awaitHead && !s.in.ended && !s.timer.Armed() {
 		s.timer.Fire = func() { s.refuse(errLate) }
