@@ -74,8 +74,8 @@ var ofMachines = []drillRow{
 	{name: "site-loss", refused: "needs a second site"}, // TestTwoSites runs these two
 	{name: "site-drain", refused: "needs a second site"},
 	{name: "leave"},
-	{name: "rolling-restart"},
 	{name: "rolling-upgrade"},
+	{name: "rolling-restart"}, // of upgraded nodes, which have two processes
 }
 
 // ofShortage are those that leave a node so little that other work on the machine would decide them.

@@ -78,7 +78,7 @@ func (l *machines) fault(kind drill.Kind, node string, from ...string) (fault.In
 	case drill.Kill:
 		return l.withFailsafe(node, l.process(name, node, unix.SIGKILL, false)), nil
 	case drill.Restart:
-		return l.withFailsafe(node, l.process(name, node, unix.SIGTERM, true)), nil
+		return l.withFailsafe(node, gracefulStop{l.process(name, node, unix.SIGTERM, true)}), nil
 	case drill.Hang:
 		return &fault.Hang{Name: name, Pid: pid}, nil
 	case drill.Freeze:

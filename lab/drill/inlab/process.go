@@ -41,6 +41,24 @@ func (l *machines) serving(node string) (int, error) {
 	return newest, err
 }
 
+// gracefulStop also waits for the parent of an upgraded process, which ends a little later. Until then the node seems
+// to run, and would not be started again.
+type gracefulStop struct{ *fault.Process }
+
+// Inject implements Injector.
+func (s gracefulStop) Inject(ctx context.Context) (fault.Moment, error) {
+	m, err := s.Process.Inject(ctx)
+	if err != nil {
+		return m, err
+	}
+	return m, drill.Insist(ctx, func(context.Context) error {
+		if _, err := s.Pid(); !s.Stopped(err) {
+			return fmt.Errorf("%s still runs", s.Name)
+		}
+		return nil
+	})
+}
+
 // insisting is a script that runs a command again and again. A process may take some time to
 // end after it was told to, and until then the lab does not start it again.
 const insisting = `for i in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15; do "$0" "$@" >/dev/null 2>&1; sleep 1; done`
@@ -62,7 +80,7 @@ func (l *machines) leave(node string) (fault.Injector, error) {
 	if l.lab.HostDir(node) == "" {
 		return nil, fmt.Errorf("%w: %s: %s: %w", drill.ErrNoFault, drill.Leave, node, deploy.ErrOutOfReach)
 	}
-	stop := l.process("pharos serve of "+node, node, unix.SIGTERM, true)
+	stop := gracefulStop{l.process("pharos serve of "+node, node, unix.SIGTERM, true)}
 	// Run these commands on the machines themselves, as an operator does, since drills see
 	// containers only from outside.
 	change := fault.Command{
