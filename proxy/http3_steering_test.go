@@ -23,7 +23,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/lab/freeport"
-	"github.com/pharos-lb/pharos/lab/wait"
 	"github.com/pharos-lb/pharos/proxy/loop/socket"
 	"github.com/pharos-lb/pharos/proxy/quicnet/route"
 )
@@ -164,7 +163,9 @@ func (a *anycast) await(what string, done func() bool) {
 	ctx, cancel := context.WithTimeout(a.Context(), patience)
 	defer cancel()
 	for !done() {
-		if wait.Pause(ctx, time.Millisecond) != nil {
+		select {
+		case <-time.After(time.Millisecond):
+		case <-ctx.Done():
 			a.Fatalf("timed out waiting for %s", what)
 		}
 	}
