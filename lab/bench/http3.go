@@ -14,8 +14,6 @@ import (
 	"github.com/quic-go/qpack"
 	"github.com/quic-go/quic-go"
 	"github.com/quic-go/quic-go/quicvarint"
-
-	"github.com/pharos-lb/pharos/proxy/wire/http3"
 )
 
 // http3Cases returns the cases with HTTP/3. No h2load has QUIC, so their load is made by quic-go. Its HTTP/3 client would
@@ -95,7 +93,7 @@ func (b *box) dialQUIC(ctx context.Context) (*quic.Conn, error) {
 	}
 	control, err := c.OpenUniStream()
 	if err == nil {
-		_, err = control.Write(http3.AppendPreface(nil))
+		_, err = control.Write(append([]byte{h3ControlStream}, h3Frame(h3Settings, nil)...))
 	}
 	if err != nil {
 		hangUp(c)
@@ -104,7 +102,7 @@ func (b *box) dialQUIC(ctx context.Context) (*quic.Conn, error) {
 	return c, nil
 }
 
-func hangUp(c *quic.Conn) { _ = c.CloseWithError(quic.ApplicationErrorCode(http3.NoError), "") }
+func hangUp(c *quic.Conn) { _ = c.CloseWithError(h3NoError, "") }
 
 // idleQUIC is a connection that has had one response.
 type idleQUIC struct{ *quic.Conn }
@@ -135,7 +133,7 @@ func newAsker(path string, size int) *asker {
 	for _, f := range [][2]string{{":method", "GET"}, {":scheme", "https"}, {":authority", "bench.example"}, {":path", path}, {"user-agent", "pharos-bench"}} {
 		_ = encoder.WriteField(qpack.HeaderField{Name: f[0], Value: f[1]}) // A bytes.Buffer does not fail.
 	}
-	return &asker{http3.AppendFrame(nil, http3.Headers, section.Bytes()), size, bufio.NewReaderSize(nil, len(letters))}
+	return &asker{h3Frame(h3Headers, section.Bytes()), size, bufio.NewReaderSize(nil, len(letters))}
 }
 
 var letters = strings.Repeat("x", 32<<10)
@@ -175,16 +173,29 @@ func (a *asker) check(response io.Reader) error {
 			switch {
 			case err != nil:
 				return fmt.Errorf("read a frame: %w", err)
-			case kind == uint64(http3.Headers):
+			case kind == h3Headers:
 				first, _ := new(qpack.Decoder).Decode(part)() // After an error, there is no status.
 				status = first.Value
-			case kind == uint64(http3.Data) && string(part) != letters[:len(part)]:
+			case kind == h3Data && string(part) != letters[:len(part)]:
 				return errors.New("the body was changed")
-			case kind == uint64(http3.Data):
+			case kind == h3Data:
 				got += len(part)
 			}
 			_, _ = a.in.Discard(len(part))
 			left -= uint64(len(part))
 		}
 	}
+}
+
+// The load has its own frames (RFC 9114), so that a bug in the proxy's codec cannot hide.
+const (
+	h3Data          = 0x0
+	h3Headers       = 0x1
+	h3Settings      = 0x4
+	h3ControlStream = 0x0
+	h3NoError       = 0x100
+)
+
+func h3Frame(kind uint64, payload []byte) []byte {
+	return append(quicvarint.Append(quicvarint.Append(nil, kind), uint64(len(payload))), payload...)
 }
