@@ -306,3 +306,15 @@ func TestAnIdleHTTP3ClientCannotKeepItsConnection(t *testing.T) {
 	}
 	awaitNoHTTP3(t, p)
 }
+
+func TestWhatADrainCutsIsNotBlamedOnTheClient(t *testing.T) {
+	p := start(t, oneHTTPS(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	_ = dialRaw3(t, p, "127.0.0.1", nil).open(head3("GET", "/")).Close()
+	proxytest.Eventually(t, "the request", func() bool { return p.Status().InFlight == 1 })
+	over, cancel := context.WithCancel(t.Context())
+	cancel()
+	p.FinishDrain(over)
+	if ended := p.Status().Listeners[0].Ended; ended["cut-off"] != 1 || len(ended) != 1 {
+		t.Errorf("the request ended as %v", ended)
+	}
+}

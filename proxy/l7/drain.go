@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pharos-lb/pharos/proxy/l7/reason"
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/loop/walk"
 	"github.com/pharos-lb/pharos/proxy/pool"
@@ -221,6 +222,8 @@ func (s *session) abort() (cut, older int) {
 		if x.generation != s.w.generation.Load() {
 			older++
 		}
+		x.accounting.conclude(reason.CutOff)
+		x.release()
 	})
 	s.dismiss()
 	return cut, older

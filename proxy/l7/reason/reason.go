@@ -33,11 +33,12 @@ var (
 	UpgradeRefused   = &step.Reason{Word: "upgrade-refused", Kind: "http_upgrade_failed"}
 	ContentBroke     = &step.Reason{Word: "content-broke", Kind: "http_response_incomplete"}
 	ClientGone       = &step.Reason{Word: "client-gone"} // appears only in the log
+	CutOff           = &step.Reason{Word: "cut-off"}     // the deadline of a drain or an upgrade has passed; appears only in the log
 	Idle             = &step.Reason{Word: "idle"}        // ends a tunnel or a call of gRPC, and appears only in the log
 )
 
 // Blameless reports whether this reason is to be blamed on neither the proxy nor the server.
-func Blameless(why *step.Reason) bool { return why == ClientGone || why == Idle }
+func Blameless(why *step.Reason) bool { return why == ClientGone || why == CutOff || why == Idle }
 
 // OfStatus returns the reason for a status with which the parser refuses a request.
 func OfStatus(status int) *step.Reason {

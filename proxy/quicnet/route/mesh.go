@@ -47,19 +47,19 @@ type Outcome int
 
 // These are the outcomes. From Unknown on, the packet was dropped.
 const (
-	Forwarded Outcome = iota // to another node or process
-	Received                 // from one
-	Reset                    // answered with a stateless reset
-	Unknown                  // Its ID names no member.
-	Closed                   // It would begin a connection at a port that accepts none.
-	Forged                   // It is a message without a valid signature.
-	Excess                   // A queue was full, or a rate limit was reached.
-	Failed                   // It could not be sent.
+	Forwarded  Outcome = iota // to another node or process
+	Received                  // from one
+	Reset                     // answered with a stateless reset
+	Unknown                   // Its ID names no member.
+	Closed                    // It would begin a connection at a port that accepts none.
+	Unverified                // It is a message without a valid signature.
+	Excess                    // A queue was full, or a rate limit was reached.
+	Failed                    // It could not be sent.
 	outcomes
 )
 
 func (o Outcome) String() string {
-	return [...]string{"forwarded", "received", "reset", "unknown", "closed", "forged", "excess", "failed"}[o]
+	return [...]string{"forwarded", "received", "reset", "unknown", "closed", "unverified", "excess", "failed"}[o]
 }
 
 // Status is a snapshot of a Mesh.
@@ -273,7 +273,7 @@ func (m *Mesh) receive(from *peer, read func([]byte) []byte, reply func([]byte))
 		v := m.view.Load()
 		message, signer := verify(v.ring, signed)
 		if signer == nil {
-			m.Count(Forged)
+			m.Count(Unverified)
 			continue
 		}
 		switch kind, body := message[0], message[1:]; kind {

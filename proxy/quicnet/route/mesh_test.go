@@ -162,7 +162,7 @@ func TestStrangersGetNothing(t *testing.T) {
 	for size, k := range []*Key{stranger.Key(), a.Key()} {
 		_, _ = c.Write(k.sign(appendPacket(nil, kindPacket, Packet{From: client, To: vip, Data: a.packet(100 + size)})))
 	}
-	if got, n := next(t, a.delivered), a.Status().Packets; len(got.Data) != 101 || n[Forged] != 1 || n[Unknown] != 3 || n[Reset] != 0 {
+	if got, n := next(t, a.delivered), a.Status().Packets; len(got.Data) != 101 || n[Unverified] != 1 || n[Unknown] != 3 || n[Reset] != 0 {
 		t.Errorf("a packet of %d bytes came first; counted %v", len(got.Data), n)
 	}
 }

@@ -97,7 +97,7 @@ if traffic still arrives after 10 seconds. See "pharos docs sites".`,
 					WithdrawTook: cli.Duration(answer.GetWithdrawTook().AsDuration()), Took: cli.Duration(answer.GetTook().AsDuration()),
 				}
 				return o.Show(cmd, view, func(w io.Writer) {
-					fmt.Fprintf(w, "%s was drained in %s. Requests and connections in flight: %d, of which %d finished, %d cut.\nIt gave clients %s to finish, announced its VIPs as the routers' last choice for %s, and withdrew them: the last traffic came %s later.\n",
+					fmt.Fprintf(w, "%s was drained in %s. Requests and connections in flight: %d, of which %d finished, %d cut.\nIt waited %s before it moved traffic away, announced its VIPs as the routers' last choice for %s, and withdrew them: the last traffic came %s later.\n",
 						view.Node, view.Took, view.InFlight, view.Finished, view.Cut, view.LingerTook, view.ShutTook, view.WithdrawTook)
 					if moved := view.InFlight - view.Finished - view.Cut; moved > 0 {
 						fmt.Fprintf(w, "The other %d do not depend on %s: the kernels of the other nodes forward them.\n", moved, view.Node)
