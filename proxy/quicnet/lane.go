@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 	"unsafe"
 
@@ -97,6 +98,16 @@ func (l *lane) close() {
 		_ = c.(*quic.Conn).CloseWithError(quic.ApplicationErrorCode(http3.NoError), "")
 	}
 	_ = l.transport.Close() // It fails only for a socket of its own.
+}
+
+// WriteMsgUDP treats a datagram that the kernel refuses as lost on the way. quic-go would silently drop the connection,
+// although a missing route or a firewall's reload passes. It needs only EIO, after which it sends without GSO.
+func (l *lane) WriteMsgUDP(b, oob []byte, to *net.UDPAddr) (n, oobn int, err error) {
+	n, oobn, err = l.Socket.WriteMsgUDP(b, oob, to)
+	if errno, refused := errors.AsType[syscall.Errno](err); refused && errno != syscall.EIO {
+		return len(b), len(oob), nil
+	}
+	return n, oobn, err
 }
 
 // SetReadDeadline ends ReadBatch permanently. The transport calls it only when it closes.

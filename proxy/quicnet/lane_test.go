@@ -4,16 +4,20 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
+	"errors"
 	"net"
 	"net/http/httptest"
 	"net/netip"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/pharos-lb/pharos/proxy/loop/socket"
 	"github.com/pharos-lb/pharos/proxy/quicnet/route"
+	"github.com/pharos-lb/pharos/proxy/quicnet/udpio"
 )
 
 func TestECNSurvivesTheInbox(t *testing.T) {
@@ -22,6 +26,36 @@ func TestECNSurvivesTheInbox(t *testing.T) {
 		if got := ecnOf(oob[:putECN(oob, ecn)]); got != ecn {
 			t.Errorf("got %d, want %d", got, ecn)
 		}
+	}
+}
+
+// quic-go drops a connection at the first error, so a route that was missing for a moment used to end every download.
+func TestADatagramThatTheKernelRefusesIsOnlyLost(t *testing.T) {
+	nowhere := &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)} // Nothing can be sent to port 0.
+	c, err := net.ListenUDP("udp", nowhere)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	fd, err := socket.Descriptor(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Close(fd)
+	s, err := udpio.New(fd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, data := &lane{Socket: s}, []byte("x")
+	if _, _, err := s.WriteMsgUDP(data, nil, nowhere); err == nil {
+		t.Error("the kernel took the datagram")
+	}
+	if n, _, err := l.WriteMsgUDP(data, nil, nowhere); n != len(data) || err != nil {
+		t.Errorf("quic-go is told %d, %v", n, err)
+	}
+	_ = s.Close()
+	if _, _, err := l.WriteMsgUDP(data, nil, nowhere); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("after Close: %v", err)
 	}
 }
 
