@@ -314,7 +314,20 @@ func TestWhatADrainCutsIsNotBlamedOnTheClient(t *testing.T) {
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
 	p.FinishDrain(over)
-	if ended := p.Status().Listeners[0].Ended; ended["cut-off"] != 1 || len(ended) != 1 {
+	if ended := p.Traffic().Listeners[0].Ended; ended["cut-off"] != 1 || len(ended) != 1 {
 		t.Errorf("the request ended as %v", ended)
+	}
+}
+
+// Larger packets would be lost permanently if the path's MTU fell.
+func TestHTTP3PacketsFitEveryPath(t *testing.T) {
+	body := strings.Repeat("x", 2<<20)
+	p := start(t, oneHTTPS(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) }))
+	c := dialRaw3(t, p, "127.0.0.1", nil)
+	if got := c.ask(head3("GET", "/")); got != "[200]"+body {
+		t.Fatalf("got %.50q", got)
+	}
+	if s := c.ConnectionStats(); s.BytesReceived > 1200*s.PacketsReceived {
+		t.Errorf("%d packets had %d bytes", s.PacketsReceived, s.BytesReceived)
 	}
 }

@@ -28,7 +28,8 @@ const smallestInitial = 1200
 func connectionLimits() *quic.Config {
 	return &quic.Config{
 		HandshakeIdleTimeout: handshakeSilence, MaxIdleTimeout: deadAfter, KeepAlivePeriod: keepAlive,
-		InitialPacketSize:  smallestInitial,
+		// quic-go never lowers a size that it has found, so a connection would stall when a route with a smaller MTU takes over.
+		InitialPacketSize: smallestInitial, DisablePathMTUDiscovery: true,
 		MaxIncomingStreams: mostStreams, MaxIncomingUniStreams: 8,
 		InitialStreamReceiveWindow: streamWindow, MaxStreamReceiveWindow: mostStreamWindow,
 		InitialConnectionReceiveWindow: connectionWindow, MaxConnectionReceiveWindow: mostWindowsOfOne,
