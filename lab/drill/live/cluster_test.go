@@ -49,8 +49,8 @@ func TestServersOfPools(t *testing.T) {
 func TestEveryDrillRunsOnARealCluster(t *testing.T) {
 	for _, s := range drill.Scenarios() {
 		_, crowd := drill.TrafficClients[s.Kind]
-		labOnly := s.Sites || s.Kind == drill.UplinkDown || s.Kind == drill.LeafDown
-		if crowd || labOnly || slices.Contains([]drill.Kind{drill.Migrate, drill.UplinkDown, drill.LeafDown}, s.Kind) || doneByRouter(s.Kind) {
+		noFaultOfANode := s.Sites || slices.Contains([]drill.Kind{drill.Migrate, drill.UplinkDown, drill.LeafDown}, s.Kind)
+		if crowd || noFaultOfANode || doneByRouter(s.Kind) {
 			continue
 		}
 		err := agent.New(t.TempDir()).Check(injection.Break{FaultOrder: injection.FaultOrder{Kind: string(s.Kind)}})
