@@ -27,19 +27,22 @@ func http3Cases() []benchCase {
 		{name: "http3-idle", unit: "connections", idle: 2000, client: idleClient{protocol: "h3"}},
 	}
 	for i := range all {
-		all[i].cores, all[i].configure = 2, servingHTTP3
+		all[i].cores, all[i].configure = 2, all[i].servingHTTP3
 	}
 	return all
 }
 
-// servingHTTP3 has the settings with which each peer was fastest. HAProxy uses GSO by default.
-func servingHTTP3(b *box) settings {
+// servingHTTP3 has the best of the settings that were tried for each peer. HAProxy uses GSO by default.
+func (c benchCase) servingHTTP3(b *box) settings {
 	s := patient(b)
 	s.pharos.https = "    http3: true\n"
 	s.haproxy.global = "  tune.quic.disable-tx-pacing\n  tune.quic.frontend.max-idle-timeout 1h\n"
 	s.haproxy.frontend += fmt.Sprintf("  bind quic4@%s:%d ssl crt %s curves X25519 alpn h3\n", b.vip, httpsPort, b.tls.both)
-	s.nginx.server += fmt.Sprintf("    listen %s:%d quic reuseport rcvbuf=4m sndbuf=4m; quic_gso on; http3_stream_buffer_size 256k;\n", b.vip, httpsPort) +
-		"    proxy_buffer_size 64k; proxy_buffers 8 64k; proxy_max_temp_file_size 0;\n"
+	s.nginx.server += fmt.Sprintf("    listen %s:%d quic reuseport rcvbuf=4m sndbuf=4m; quic_gso on;\n", b.vip, httpsPort)
+	if o, _ := c.load.(overQUIC); o.size >= 16<<10 {
+		s.haproxy.global += "  tune.bufsize 65536\n"
+		s.nginx.server += "    proxy_buffering off; proxy_buffer_size 64k; proxy_buffers 8 64k;\n"
+	}
 	return s
 }
 
