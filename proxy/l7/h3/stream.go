@@ -28,7 +28,7 @@ type Stream struct {
 	quic     *quic.Stream
 	receiver Receiver
 	unwatch  func() bool // stops waiting for the client's STOP_SENDING
-	timer    loop.Timer  // runs while no receiver watches the stream: before its head, and after Detach
+	timer    loop.Timer  // limits the time before the head and after Detach; between them, it starts watch
 
 	reader reader
 	in     incoming
@@ -51,7 +51,17 @@ func (s *Stream) open() {
 
 // Attach sets the receiver of the stream's events.
 func (s *Stream) Attach(r Receiver) {
-	s.receiver = r
+	s.receiver, s.timer.Fire = r, s.watch
+	if s.quic.Context().Err() != nil {
+		s.watch()
+		return
+	}
+	s.conn.loop.Arm(&s.timer, loop.Tick)
+}
+
+// watch waits for the client's STOP_SENDING. That costs 7 % of a small request, so it starts only if the response takes
+// some time. Until then a write reports it, and the stream counts against the client's limit.
+func (s *Stream) watch() {
 	s.unwatch = context.AfterFunc(s.quic.Context(), func() { s.conn.loop.Post(s.stopped) })
 }
 
