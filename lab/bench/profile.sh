@@ -3,7 +3,7 @@
 set -euo pipefail
 : "${GO:=go}"
 # These cases stand for common traffic, and for changes of a large configuration.
-cases='^((http|https|http2|tcp|tcp-tls)-small|http-(cookie|connect|fields|gzip|cache|files|robots)|https-(connect|resumed).*|grpc-unary|(apply|change|status|get|rest)-10000-servers)$'
+cases='^((http|https|http2|http3|tcp|tcp-tls)-small|http-(cookie|connect|fields|gzip|cache|files|robots)|https-(connect|resumed).*|http3-(16k|connect)|grpc-unary|(apply|change|status|get|rest)-10000-servers)$'
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
