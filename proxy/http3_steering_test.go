@@ -254,8 +254,13 @@ func TestHTTP3ConnectionsOutliveTheirKey(t *testing.T) {
 	a.must(held[0].echo())
 	a.sendTo(0)
 	held = append(held, a.open(nil))
-	a.start(0)
+	successor, _ := a.start(0)
 	a.retire(first)
+	// The old secret travels by the VIP. Unlike a real router, this one would take it to the other node.
+	a.await("the successor to know the old secret", func() bool {
+		a.must(held[0].echo())
+		return successor.QUICSteering().Packets[route.Forwarded] > 0
+	})
 	for node := range uint32(2) {
 		a.sendTo(node)
 		for _, e := range held {
