@@ -33,6 +33,7 @@ var duties = []duty{
 	{"TestTwoSites", "drills", "pharos drill run site-"},
 	{"TestTheManualsLabs", "labs", ""},
 	{"TestTheManualsLabs", "routers", "bin/pharos "},
+	{"TestTheManualsRouters", "routers", "listeners:"},
 	{"TestTwoUplinks", "routers", "ip "},
 	{"TestTwoUplinks", "routers", "sysctl "},
 	{"TestTwoUplinks", "routers", "pharos init "},
