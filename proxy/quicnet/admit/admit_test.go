@@ -83,6 +83,9 @@ func simulate(t *testing.T, test func(*testing.T, *rig)) {
 		t.Cleanup(func() {
 			_ = errors.Join(transport.Close(), transport.Conn.Close())
 			time.Sleep(time.Minute)
+			synctest.Wait()
+			r.admission.mu.Lock()
+			defer r.admission.mu.Unlock()
 			if p := r.admission.places; p.unproved+p.proved+len(p.byClient) != 0 || r.opening.Load() != 0 || r.holds.Load() != 0 || r.windows.Left() != windowsAll {
 				t.Errorf("left: the places %+v, %d handshakes, %d holds, %d bytes of windows", p, r.opening.Load(), r.holds.Load(), windowsAll-r.windows.Left())
 			}

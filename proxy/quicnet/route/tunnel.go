@@ -162,7 +162,14 @@ func (p *peer) check(err error) bool {
 
 func (p *peer) send(message []byte) bool {
 	conn := p.conn.Load()
-	return conn != nil && p.check(writeNow(conn, message))
+	if conn == nil {
+		return false
+	}
+	err := writeNow(conn, message)
+	if !p.check(err) && errors.Is(err, unix.ECONNREFUSED) { // That was about an earlier message, and this one was not sent.
+		return p.check(writeNow(conn, message))
+	}
+	return err == nil
 }
 
 // forward sends a packet to the node, unless it is dead. The kernel fragments what does not fit the path.
