@@ -26,7 +26,7 @@ func TestTheManualHasAllReasons(t *testing.T) {
 	}{
 		{"VIPs", 30, map[string]string{"node": `\bReason\w+ +ReasonCode += "(\w+)"`, "cluster/api/observe/observe.go": `\bCode: "(\w+)"`}},
 		{"VIPs in ARP mode", 10, map[string]string{"vip/owner": `\bCode\w+ +Code += "([\w-]+)"`}},
-		{"Requests and connections", 45, map[string]string{"proxy/l4/reason.go": `(?m)^\t\w+: +"([a-z-]+)",$`, "proxy": `Reason\{Word: "([a-z-]+)"`}},
+		{"Requests and connections", 45, map[string]string{"proxy/l4/reason.go": `(?m)^\t\w+: +"([a-z-]+)",$`, "proxy": `(?:Reason\{Word:|Refusal +=) "([a-z-]+)"`}},
 		{"Tokens", 13, map[string]string{"proxy/step/auth": `\btokenError += "([a-z-]+)"`}},
 		{"Flows in the kernel", 4, map[string]string{"node/status/metrics": `\(forwardingRefused, .*"(\w+)"\)`}},
 	} {
