@@ -573,9 +573,12 @@ func (k *kubeLab) outageAndRestore() {
 		k.do(k.create(ctx, "after-restore"))
 		k.url("after-restore")
 	})
-	if now, _ := k.routed(); len(now) != len(before)+1 {
-		k.t.Errorf("the router had %v, and with one more Service it has %v", before, now)
-	}
+	k.await("all nodes to announce the new Service", func() error { // It answers as soon as the first does.
+		if now, _ := k.routed(); len(now) != len(before)+1 {
+			return fmt.Errorf("the router had %v, and with one more Service it has %v", before, now)
+		}
+		return nil
+	})
 }
 
 func (k *kubeLab) emptyEtcd() {
