@@ -18,6 +18,10 @@ func TestTheManualsSites(t *testing.T) {
 			if r.lab, err = netns.Open("two-sites"); err != nil {
 				r.t.Fatal(err)
 			}
+			r.outlastPauses("fast", "core", "tor1", "tor2")
+			for _, neighbor := range []string{"tor1-n1", "tor1-n2", "tor1-n3"} {
+				r.does("n1", "pharos set neighbors."+neighbor+".bfd.multiplier 40")
+			}
 			// The client's requests reveal which site the core router has chosen.
 			servedBy := func(servers string) {
 				r.t.Helper()
@@ -44,7 +48,7 @@ func TestTheManualsSites(t *testing.T) {
 			r.does("n4", "pharos server maintenance --force 10.2.21.2 10.2.22.2 10.2.23.2")
 			r.sees("n4", "pharos status", "yes (down)")
 			servedBy(east)
-			r.leave("client", "curl --silent --rate 5/s 'http://198.51.100.1/?[1-300]'")
+			r.leave("client", "curl --silent --max-time 0.5 --rate 5/s 'http://198.51.100.1/?[1-300]'")
 			again := r.leave("n1", "pharos drain --site")
 			r.sees("n3", "pharos drain n3 && pharos undrain n3", "undrain --site")
 			r.sees("n3", "pharos status", "yes (drained)")

@@ -16,6 +16,7 @@ import (
 func TestTwoUplinks(t *testing.T) {
 	patient(t)
 	r := newReader(bringUp(t, "uplinks", "--topology", "fabric"), openManual(t))
+	r.outlastPauses("fabric", "spine1", "spine2", "leaf1", "leaf2")
 	nodes := []string{"n1", "n2", "n3"}
 	original, err := os.ReadFile("../topo/fabric/cluster.yaml")
 	if err != nil {
@@ -58,6 +59,9 @@ func TestTwoUplinks(t *testing.T) {
 	r.chapter("routers", "connections outlive an uplink", func() {
 		for _, node := range nodes {
 			r.awaitDataplane(node, "push", "kernel (nat)")
+		}
+		for _, spine := range []string{"spine1", "spine2"} {
+			r.sees(spine, "ip route show 198.51.100.1", "proto bgp")
 		}
 		flows := r.flows("tcp", "198.51.100.1:81", 24)
 		// The server speaks first after the failure, so the node cannot learn the new way from the client.
@@ -141,4 +145,12 @@ func TestTwoUplinks(t *testing.T) {
 		r.start("n3")
 		whole()
 	})
+}
+
+// outlastPauses lets routers' BFD outlast a machine that stands still, in a test that BFD has no part in.
+func (r *reader) outlastPauses(profile string, routers ...string) {
+	r.t.Helper()
+	for _, router := range routers {
+		r.does(router, "vtysh -c configure -c bfd -c 'profile "+profile+"' -c 'detect-multiplier 40'")
+	}
 }

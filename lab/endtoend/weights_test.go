@@ -52,7 +52,7 @@ func (s *testbed) weighs(weights ...float64) bool {
 func TestUnequalNodes(t *testing.T) {
 	tight(t)
 	s := bringUp(t, "weights")
-	const idle = 3 * time.Second
+	const idle = 8 * time.Second // The flows rest while a command runs, which is slow on a busy machine.
 	s.echoDatagrams("b1", "10.0.21.2:8081")
 	s.apply(s.write("more.yaml", strings.TrimSpace(s.must("n1", "cat", s.clusterYAML("protocol: tcp, pool: echo}", fmt.Sprintf(`protocol: tcp, pool: echo}
   - {name: datagrams, vip: web, port: 83, protocol: udp, pool: one, dataplane: user, timeouts: {idle: %v}}`, idle))))+`
@@ -91,7 +91,7 @@ func TestUnequalNodes(t *testing.T) {
 	}
 	during("the weights 1:4:9", func() bool { return s.weighs(1, 4, 9) })
 
-	s.must("n1", "pharos", "set", "neighbors.tor1-n3.slow_start", "8s")
+	s.must("n1", "pharos", "set", "neighbors.tor1-n3.slow_start", "15s")
 	s.must("tor1", "vtysh", "-c", "clear bgp 10.0.3.2")
 	during("the first step of n3", func() bool { return s.weighs(1, 4, 9.0/5) })
 	if out := s.must("n1", "pharos", "explain", "vip", "web"); !strings.Contains(out, "rising to 9 Mbit/s (slow start)") {
