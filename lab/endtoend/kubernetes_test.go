@@ -556,9 +556,8 @@ func (k *kubeLab) outageAndRestore() {
 	k.underLoad(100, urls, func() {
 		k.do(k.Stop(ctx))
 		k.awaitStatus("n1", "10.0.23.2:6443")
-		leader := k.leader("n1")
-		k.restart(leader, syscall.SIGTERM)
-		k.await(leader+" to announce the Services without an API server", func() error {
+		k.restart(k.leader("n1"), syscall.SIGTERM)
+		k.await("the former leader to announce the Services without an API server", func() error {
 			if now, _ := k.routed(); !slices.Equal(now, before) {
 				return fmt.Errorf("all nodes announce %v of %v", now, before)
 			}
