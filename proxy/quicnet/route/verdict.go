@@ -9,7 +9,7 @@ const Round = 100 * time.Millisecond
 const (
 	deadAfter  = 5  // rounds without a sign of life
 	vouchFor   = 2  // rounds for which a sign of life is passed on to other nodes, and for which they rely on it
-	holdFor    = 2  // rounds from a node's first packet to its first reset; a node that has just begun to announce has heard no beacon yet
+	holdFor    = 2  // rounds from a node's first packet to its first reset; a node that has just started to announce has heard no beacon yet
 	warnAfter  = 20 // rounds without an acknowledgement
 	pauseAfter = 3 * Round
 )

@@ -139,7 +139,7 @@ type Event uint8
 
 // The events.
 const (
-	Opened    Event = iota // a valid request has begun
+	Opened    Event = iota // a valid request has started
 	Progress               // a DATA frame has carried data
 	Completed              // a response has ended
 	Abandoned              // the client has reset a stream before its response began
