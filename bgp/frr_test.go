@@ -117,6 +117,9 @@ type routerConfig struct {
 	extra   string // more lines for bgpd
 	address string // one more address of the router; empty for none
 	bfd     bool   // run bfdd, with a profile "nodes" of 300 ms x 5
+	// dials lets the router connect, as a passive neighbor needs. Otherwise it waits, like the manual's routers. FRR 8.4
+	// ends a session that it has accepted just as its own attempt was refused, which would count as a flap.
+	dials bool
 }
 
 func startRouter(t *testing.T, c routerConfig) *router {
@@ -129,6 +132,9 @@ func startRouter(t *testing.T, c routerConfig) *router {
 		r.run("ip", "addr", "add", fmt.Sprintf("fd00:ff::%d/128", c.index), "dev", "lo")
 	}
 	neighbor4, neighbor6 := fmt.Sprintf("10.0.%d.2", c.index), fmt.Sprintf("fd00:%d::2", c.index)
+	if !c.dials {
+		c.extra = " neighbor NODES passive\n" + c.extra
+	}
 	r.config = fmt.Sprintf(`frr defaults datacenter
 router bgp %[1]d
  bgp router-id 10.0.%[2]d.1

@@ -139,7 +139,7 @@ func TestBFDBeginsFirstWhereAPassiveNeighborWaitsForIt(t *testing.T) {
 	if ranBesideOthers(t) {
 		return
 	}
-	r := startRouter(t, routerConfig{index: 1, asn: 65000, remote: 65010, bfd: true, extra: " neighbor fd00:1::2 shutdown\n"})
+	r := startRouter(t, routerConfig{index: 1, asn: 65000, remote: 65010, bfd: true, extra: " neighbor fd00:1::2 shutdown\n", dials: true})
 	// The kernel prefers this address, which the router does not know.
 	run(t, "ip", "addr", "add", "fd00:1::1:0:0:2/64", "dev", "r1", "valid_lft", "3600", "preferred_lft", "3600", "nodad")
 	n := neighbor(1, 65000, 65010, route(vip6, "fd00:1::2"))

@@ -43,12 +43,12 @@ func TestFRRAcceptsEveryTransport(t *testing.T) {
 		}, "10.0.1.2"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			r := startRouter(t, routerConfig{index: 1, asn: 65000, remote: 65010, extra: test.extra, address: "10.255.1.1"})
+			n := neighbor(1, 65000, 65010, route(vip4, "10.0.1.2"), route(vip6, "fd00:1::2"))
+			test.change(&n)
+			r := startRouter(t, routerConfig{index: 1, asn: 65000, remote: 65010, extra: test.extra, address: "10.255.1.1", dials: n.Passive})
 			run(t, "ip", "addr", "add", "10.0.1.22/24", "dev", "r1")
 			run(t, "ip", "route", "add", "10.255.1.1/32", "via", "10.0.1.1")
 			s := startSpeaker(t)
-			n := neighbor(1, 65000, 65010, route(vip4, "10.0.1.2"), route(vip6, "fd00:1::2"))
-			test.change(&n)
 			reconcile(t, s, state(n))
 			eventually(t, "both prefixes in FRR", func() bool {
 				return len(r.paths("ipv4", vip4)) == 1 && len(r.paths("ipv6", vip6)) == 1
@@ -131,10 +131,10 @@ func TestTransportThatDoesNotFitIsSaidInWords(t *testing.T) {
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			r := startRouter(t, routerConfig{index: 1, asn: 65000, remote: 65010, extra: test.extra})
-			s := startSpeaker(t)
 			n := neighbor(1, 65000, 65010, route(vip4, "10.0.1.2"))
 			test.wrong(&n)
+			r := startRouter(t, routerConfig{index: 1, asn: 65000, remote: 65010, extra: test.extra, dials: n.Passive})
+			s := startSpeaker(t)
 			reconcile(t, s, state(n))
 			st := awaitStatus(t, s, "tor1", "the reason", func(st SessionStatus) bool { return strings.Contains(st.LastError, test.want) })
 			if st.Established || strings.Contains(st.LastError, string(n.Password)) && n.Password != "" {
@@ -224,7 +224,7 @@ func TestANewPasswordOnBothSidesResetsNothing(t *testing.T) {
 }
 
 func TestAPassiveSessionIsBackAfterTheRouter(t *testing.T) {
-	r := startRouter(t, routerConfig{index: 1, asn: 65000, remote: 65010})
+	r := startRouter(t, routerConfig{index: 1, asn: 65000, remote: 65010, dials: true})
 	s := startSpeaker(t)
 	n := neighbor(1, 65000, 65010, route(vip4, "10.0.1.2"))
 	n.Passive = true
@@ -254,9 +254,9 @@ func TestFRRNoticesNothingOfASuccessionOfAnyTransport(t *testing.T) {
 		{"source and multihop", " neighbor NODES ebgp-multihop 2\n", func(n *Neighbor) { n.Source, n.Multihop = netip.MustParseAddr("10.0.1.2"), 2 }},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			r := startRouter(t, routerConfig{index: 1, asn: 65000, remote: 65010, extra: test.extra})
 			n := neighbor(1, 65000, 65010, route(vip4, "10.0.1.2"))
 			test.change(&n)
+			r := startRouter(t, routerConfig{index: 1, asn: 65000, remote: 65010, extra: test.extra, dials: n.Passive})
 			sessions := detached(t, state(n), func(*Speaker) {
 				eventually(t, "the prefix in FRR", func() bool { return len(r.paths("ipv4", vip4)) == 1 })
 			})

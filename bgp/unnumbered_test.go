@@ -38,7 +38,7 @@ func startUnnumberedFRR(t *testing.T, index int, address, extra string) *router 
 router bgp 65000
  bgp router-id 10.0.0.1
  neighbor eth0 interface remote-as external
- neighbor eth0 timers connect 1
+ neighbor eth0 passive
 `+extra+`
  address-family ipv6 unicast
   neighbor eth0 activate
