@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -60,11 +61,14 @@ func TestDrillMatrixOfHTTP3(t *testing.T) {
 	const nodes = "{ 10.0.1.2, 10.0.2.2, 10.0.3.2 }"
 	const between = "ip saddr " + nodes + " ip daddr " + nodes
 	step("no reset while all traffic between the nodes is dropped", func() { s.resetsNothingInAPartition(between + " drop") })
-	step("no reset while it is rejected", func() { s.resetsNothingInAPartition(between + " reject") })
+	step("no reset while it is rejected, even without beacons", func() {
+		s.resetsNothingInAPartition(between + " reject; ip saddr " + nodes + " udp dport 8443 drop")
+	})
 	step("no reset while a majority misses one node", func() {
 		s.resetsNothingInAPartition(between + " ip saddr 10.0.1.2 drop; " + between + " ip daddr 10.0.1.2 drop")
 	})
 	step("no reset while a node is frozen", s.resetsNothingOfAFrozenNode)
+	step("a silent client of a killed node is reset", s.resetsASilentClient)
 	s.must("n1", "pharos", "drill", "stage", "--remove") // each drill adds it for itself
 	rows := slices.Clone(ofHTTP3)
 	for i, shown := range []string{"pharos drill run migrate", "pharos drill run node-kill --http3"} {
@@ -189,6 +193,73 @@ func (s *testbed) resetsNothingOfAFrozenNode() {
 	}
 }
 
+// resetsASilentClient kills the node of a client that, like curl, sends no pings.
+func (s *testbed) resetsASilentClient() {
+	s.awaitWhole()
+	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	defer cancel()
+	transport := &quic.Transport{Conn: s.clientSocket()}
+	defer transport.Close()
+	conn, err := new(quicVisitor).dial(ctx, transport)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	peer, err := askPeer(ctx, conn, "/slow?ms=1000") // Meanwhile, the other nodes learn of the client.
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.await("the client to fall silent", func() error {
+		before := conn.ConnectionStats().PacketsSent
+		if time.Sleep(500 * time.Millisecond); conn.ConnectionStats().PacketsSent != before {
+			return errors.New("it has sent a packet")
+		}
+		return nil
+	})
+	node, sent := map[string]string{hop1: "n1", hop2: "n2", hop3: "n3"}[peer], conn.ConnectionStats().PacketsSent
+	s.end(node, syscall.SIGKILL)
+	select {
+	case <-conn.Context().Done():
+	case <-ctx.Done():
+	}
+	if err, more := context.Cause(conn.Context()), conn.ConnectionStats().PacketsSent-sent; !errors.As(err, new(*quic.StatelessResetError)) || more > 0 {
+		s.t.Errorf("the connection has ended with %v, after %d more packets", err, more)
+	}
+	// Otherwise the router would end the next BGP session when this lab's slow BFD expires.
+	s.await("the end of its BFD session", func() error {
+		sessions, err := s.bfd()
+		if sessions[peer].Status == "up" {
+			return errors.New("it is up")
+		}
+		return err
+	})
+	s.start(node)
+	s.awaitWhole()
+}
+
+// clientSocket returns a UDP socket of the lab's client.
+func (s *testbed) clientSocket() (conn net.PacketConn) {
+	var err error
+	if outside := s.inNetworkOf("client", func() { conn, err = net.ListenPacket("udp4", ":0") }); outside != nil || err != nil {
+		s.t.Fatal(outside, err)
+	}
+	s.t.Cleanup(func() { _ = conn.Close() })
+	return conn
+}
+
+// askPeer makes a request, and returns the address of its node.
+func askPeer(ctx context.Context, conn *quic.Conn, path string) (string, error) {
+	request, _ := http.NewRequestWithContext(ctx, "GET", "https://drill.invalid"+path, nil)
+	response, err := new(http3.Transport).NewClientConn(conn).RoundTrip(request)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	var answer struct{ Peer string }
+	err = json.NewDecoder(response.Body).Decode(&answer)
+	peer, _, _ := net.SplitHostPort(answer.Peer)
+	return peer, err
+}
+
 // quicVisitor is a QUIC client that remembers its first ticket and token.
 type quicVisitor struct {
 	ticket atomic.Pointer[tls.ClientSessionState]
@@ -231,38 +302,26 @@ func (v *quicVisitor) visit(ctx context.Context, socket net.PacketConn) (peer st
 	defer cancel()
 	transport := &quic.Transport{Conn: socket}
 	defer transport.Close()
-	conn, err := transport.Dial(ctx, net.UDPAddrFromAddrPort(netip.MustParseAddrPort(quicVIP)),
-		&tls.Config{ServerName: "drill.invalid", InsecureSkipVerify: true, NextProtos: []string{"h3"}, ClientSessionCache: firstTicket{v}},
-		&quic.Config{TokenStore: firstToken{v}})
+	conn, err := v.dial(ctx, transport)
 	if err != nil {
 		return "", false, err
 	}
 	defer conn.CloseWithError(quic.ApplicationErrorCode(http3.ErrCodeNoError), "")
-	request, _ := http.NewRequestWithContext(ctx, "GET", "https://drill.invalid/", nil)
-	response, err := new(http3.Transport).NewClientConn(conn).RoundTrip(request)
-	if err != nil {
-		return "", false, err
-	}
-	var answer struct{ Peer string }
-	err = json.NewDecoder(response.Body).Decode(&answer)
-	peer, _, _ = net.SplitHostPort(answer.Peer)
-	return peer, response.TLS.DidResume, err
+	peer, err = askPeer(ctx, conn, "/")
+	return peer, conn.ConnectionState().TLS.DidResume, err
+}
+
+func (v *quicVisitor) dial(ctx context.Context, transport *quic.Transport) (*quic.Conn, error) {
+	return transport.Dial(ctx, net.UDPAddrFromAddrPort(netip.MustParseAddrPort(quicVIP)),
+		&tls.Config{ServerName: "drill.invalid", InsecureSkipVerify: true, NextProtos: []string{"h3"}, ClientSessionCache: firstTicket{v}},
+		&quic.Config{TokenStore: firstToken{v}, DisablePathMTUDiscovery: true})
 }
 
 func (s *testbed) sharesTicketsAndTokens() {
 	t, v := s.t, &quicVisitor{}
 	var socket *retryWatcher
 	visit := func(v *quicVisitor) (string, bool, error) {
-		if err := s.inNetworkOf("client", func() {
-			conn, err := net.ListenPacket("udp4", ":0")
-			if err != nil {
-				panic(err)
-			}
-			t.Cleanup(func() { _ = conn.Close() })
-			socket = &retryWatcher{PacketConn: conn}
-		}); err != nil {
-			t.Fatal(err)
-		}
+		socket = &retryWatcher{PacketConn: s.clientSocket()}
 		return v.visit(t.Context(), socket)
 	}
 	var first string

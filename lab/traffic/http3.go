@@ -21,7 +21,7 @@ import (
 	"github.com/pharos-lb/pharos/lab/wait"
 )
 
-// pingAfter is how long a QUIC client stays silent. A stateless reset only answers a packet (RFC 9000 section 10.3),
+// pingAfter is how long a QUIC client stays silent. After a silent loss, a stateless reset only answers a packet,
 // and a server learns of a rebinding only from a packet, so a silent client would measure its own timeout.
 const pingAfter = 200 * time.Millisecond
 

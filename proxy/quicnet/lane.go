@@ -82,7 +82,10 @@ func (l *lane) Hold() (release func()) {
 // Connected implements [admit.Port].
 func (l *lane) Connected(c *quic.Conn) {
 	l.conns.Store(c, nil)
-	context.AfterFunc(c.Context(), func() { l.conns.Delete(c) })
+	context.AfterFunc(c.Context(), func() {
+		l.conns.Delete(c)
+		l.port.mesh.Lost(addressOf(c.RemoteAddr()), l.port.address)
+	})
 }
 
 func (l *lane) closeIfUnused() bool {
@@ -167,7 +170,9 @@ func (l *lane) ReadBatch(ms []ipv4.Message, flags int) (int, error) {
 func (l *lane) filter(ms []ipv4.Message) (kept int) {
 	for i := range ms {
 		m := &ms[i]
-		if data := m.Buffers[0][:m.N]; !l.port.mesh.Owns(data, l.key, &l.room) && !l.begins(m) {
+		if data := m.Buffers[0][:m.N]; l.port.mesh.Owns(data, l.key, &l.room) {
+			l.port.mesh.Saw(addressOf(m.Addr), l.port.address, data)
+		} else if !l.begins(m) {
 			continue
 		}
 		if to := &ms[kept]; to != m { // quic-go has tied each buffer to its place.
@@ -180,8 +185,7 @@ func (l *lane) filter(ms []ipv4.Message) (kept int) {
 
 // begins reports whether a datagram may begin a connection here. Otherwise it routes the datagram.
 func (l *lane) begins(m *ipv4.Message) bool {
-	from := m.Addr.(*net.UDPAddr).AddrPort()
-	p := route.Packet{From: netip.AddrPortFrom(from.Addr().Unmap(), from.Port()), To: l.port.address, ECN: ecnOf(m.OOB[:m.NN]), Data: m.Buffers[0][:m.N]}
+	p := route.Packet{From: addressOf(m.Addr), To: l.port.address, ECN: ecnOf(m.OOB[:m.NN]), Data: m.Buffers[0][:m.N]}
 	if !l.port.mesh.Route(p, &l.room) {
 		return false
 	}
@@ -192,7 +196,13 @@ func (l *lane) begins(m *ipv4.Message) bool {
 	return accepts
 }
 
+func addressOf(client net.Addr) netip.AddrPort {
+	a := client.(*net.UDPAddr).AddrPort()
+	return netip.AddrPortFrom(a.Addr().Unmap(), a.Port())
+}
+
 func (l *lane) inject(p route.Packet) {
+	l.port.mesh.Saw(p.From, p.To, p.Data)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.inbox) >= mostQueued {

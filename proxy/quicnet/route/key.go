@@ -17,6 +17,8 @@ import (
 // owner and a nonce. This is the single-pass encryption of draft-ietf-quic-load-balancers.
 const IDLength = 1 + aes.BlockSize
 
+type connectionID [IDLength]byte
+
 // nodeID is a hash of a node's name.
 type nodeID [nodeLength]byte
 
@@ -98,7 +100,7 @@ func (k *Key) decode(id []byte, room *[aes.BlockSize]byte) (owner, bool) {
 func (k *Key) reset(port netip.AddrPort, id []byte, trigger int) []byte {
 	key := k.ResetKey(port)
 	token := derive(key[:], string(id))
-	b := make([]byte, min(trigger-1, 43))
+	b := make([]byte, min(trigger-1, usualReset))
 	_, _ = rand.Read(b) // It never fails.
 	b[0] = b[0]&^longHeader | fixedBit
 	copy(b[len(b)-16:], token[:])
@@ -107,6 +109,7 @@ func (k *Key) reset(port netip.AddrPort, id []byte, trigger int) []byte {
 
 const (
 	leastTrigger  = 22 // one more than the shortest reset
+	usualReset    = 43 // the longest that is sent; RFC 9000 section 10.3 expects no less for a longer trigger
 	signatureSize = 16
 )
 

@@ -89,6 +89,8 @@ type Mesh struct {
 
 	siblings siblings
 	tunnel   tunnel
+	clients  clients
+	others   others
 	stepped  time.Time
 	beacons  int // sent so far
 
@@ -109,6 +111,7 @@ func New(node string) *Mesh {
 	m, id := &Mesh{}, nodeOf(node)
 	_, _ = rand.Read(m.self[copy(m.self[:], id[:]):]) // It never fails.
 	m.view.Store(&view{})
+	m.clients.known, m.clients.news, m.others.of = map[path]connectionID{}, map[path]connectionID{}, map[owner]map[path]remote{}
 	return m
 }
 
@@ -124,6 +127,7 @@ func (m *Mesh) Open(c Cluster) error {
 
 // Close tells the other processes that this one has no connections.
 func (m *Mesh) Close() {
+	m.tellClients(m.view.Load())
 	m.siblings.close()
 	m.follow(Cluster{})
 	m.running.Wait()
@@ -196,9 +200,8 @@ func (m *Mesh) setKeys(secrets [][]byte) {
 	})
 }
 
-// find returns the owner of a datagram's ID, and the key of the ID. That is nil if no member has made the ID.
-func (m *Mesh) find(v *view, data []byte, room *[aes.BlockSize]byte) (owner, *Key) {
-	id := destination(data)
+// find returns the owner of an ID, and its key. That is nil if no member has made the ID.
+func (m *Mesh) find(v *view, id []byte, room *[aes.BlockSize]byte) (owner, *Key) {
 	for _, k := range v.keys {
 		if o, ok := k.decode(id, room); ok && (o.node() == m.self.node() || v.peers[o.node()] != nil) {
 			return o, k
@@ -215,7 +218,7 @@ func (m *Mesh) Route(p Packet, room *[aes.BlockSize]byte) (keep bool) {
 		m.hearAtVIP(v, p.Data)
 		return false
 	}
-	o, k := m.find(v, p.Data, room)
+	o, k := m.find(v, destination(p.Data), room)
 	switch {
 	case k == nil && IsLong(p.Data):
 		return true
@@ -230,7 +233,7 @@ func (m *Mesh) Route(p Packet, room *[aes.BlockSize]byte) (keep bool) {
 // deliver passes a packet to a process of this node. It returns false if the connection certainly does not exist.
 func (m *Mesh) deliver(v *view, p Packet, o owner, k *Key) bool {
 	if o != m.self {
-		return m.siblings.send(o, v.ring[0].sign(appendPacket(make([]byte, 0, len(p.Data)+96), kindPacket, p)))
+		return m.siblings.send(o, v.ring[0].sign(packetMessage(p)))
 	}
 	port, ok := m.ports.Load(p.To)
 	return ok && port.(Port).Deliver(p, k)
@@ -287,9 +290,20 @@ func (m *Mesh) receive(from *peer, read func([]byte) []byte, reply func([]byte))
 			}
 		case kindFormer:
 			m.learn(signer, body)
+		case kindClients:
+			m.learnClients(v, body, room)
+		case kindAsk:
+			if len(body) == len(owner{}) && m.hasEnded(owner(body)) {
+				message[0] = kindEnded
+				reply(signer.sign(message))
+			}
+		case kindEnded:
+			if len(body) == len(owner{}) {
+				m.others.end(func(o owner) bool { return o == owner(body) })
+			}
 		case kindPacket, kindGone:
 			p, _ := parsePacket(body)
-			o, k := m.find(v, p.Data, room)
+			o, k := m.find(v, destination(p.Data), room)
 			switch {
 			case k == nil, kind == kindPacket && o.node() != m.self.node():
 				m.Count(Unknown)
@@ -303,6 +317,11 @@ func (m *Mesh) receive(from *peer, read func([]byte) []byte, reply func([]byte))
 			}
 		}
 	}
+}
+
+// hasEnded reports whether a process of this node is dead.
+func (m *Mesh) hasEnded(o owner) bool {
+	return o.node() == m.self.node() && o != m.self && m.siblings.ended(o)
 }
 
 // learn keeps a former key, with which another process still has connections.
@@ -329,6 +348,9 @@ func (m *Mesh) Step(c Cluster, busy []netip.AddrPort, used []*Key) {
 	var silent []string
 	for id, p := range v.peers {
 		verdict := p.judge(company, paused)
+		if verdict.killed {
+			m.others.end(func(o owner) bool { return o.node() == id })
+		}
 		if verdict.unacked == 0 || p.Alive && p.Draining { // A drained node has closed its port, and gets no packets to reset.
 			continue
 		}
@@ -352,6 +374,8 @@ func (m *Mesh) Step(c Cluster, busy []netip.AddrPort, used []*Key) {
 			p.send(message)
 		}
 	}
+	m.tellClients(v)
+	m.watchOthers(v)
 	if missed {
 		m.sendBeacons(v, busy, c)
 	}

@@ -47,11 +47,11 @@ func TestAResetIsShorterThanItsTriggerAndBoundToItsPort(t *testing.T) {
 }
 
 func FuzzPacketMessage(f *testing.F) {
-	f.Add(appendPacket(nil, kindPacket, Packet{From: client, To: vip, ECN: 3, Data: make([]byte, 40)})[1:])
+	f.Add(appendPacket(nil, Packet{From: client, To: vip, ECN: 3, Data: make([]byte, 40)}))
 	f.Add([]byte{0, 4, 1, 2, 3, 4, 0, 1, 5, 6, 7, 8, 0, 2, 0xc0})
 	f.Add([]byte{0, 16, 1})
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if p, ok := parsePacket(body); ok && !bytes.Equal(appendPacket(nil, kindPacket, p)[1:], body) {
+		if p, ok := parsePacket(body); ok && !bytes.Equal(appendPacket(nil, p), body) {
 			t.Errorf("%x became %+v", body, p)
 		} else if id := destination(p.Data); id != nil && len(id) != IDLength {
 			t.Errorf("the ID is %x", id)
@@ -160,7 +160,7 @@ func TestStrangersGetNothing(t *testing.T) {
 	}
 	defer c.Close()
 	for size, k := range []*Key{stranger.Key(), a.Key()} {
-		_, _ = c.Write(k.sign(appendPacket(nil, kindPacket, Packet{From: client, To: vip, Data: a.packet(100 + size)})))
+		_, _ = c.Write(k.sign(packetMessage(Packet{From: client, To: vip, Data: a.packet(100 + size)})))
 	}
 	if got, n := next(t, a.delivered), a.Status().Packets; len(got.Data) != 101 || n[Unverified] != 1 || n[Unknown] != 3 || n[Reset] != 0 {
 		t.Errorf("a packet of %d bytes came first; counted %v", len(got.Data), n)

@@ -35,19 +35,27 @@ func destination(data []byte) []byte {
 // A message between two processes has a kind, a body and a signature. No kind has the bits of a QUIC packet, or is the
 // first byte of the kernel's tunnel header, so messages can share a port with either. Unknown kinds are ignored.
 const (
-	kindPacket = 1 + iota // a Packet for a connection of the receiving node
-	kindGone              // a Packet that comes back, because its process has ended
-	kindPing              // the sender's nodeID, and those of the nodes that do not answer it
-	kindAck               // those of them that the sender hears
-	kindBeacon            // the sender's nodeID; it is sent to a VIP
-	kindFormer            // the encrypted secret of a key that is no longer the cluster's, but still has connections
+	kindPacket  = 1 + iota // a Packet for a connection of the receiving node
+	kindGone               // a Packet that comes back, because its process has ended
+	kindPing               // the sender's nodeID, and those of the nodes that do not answer it
+	kindAck                // those of them that the sender hears
+	kindBeacon             // the sender's nodeID; it is sent to a VIP
+	kindFormer             // the encrypted secret of a key that is no longer the cluster's, but still has connections
+	kindClients            // the sender's owner, and for each client a Packet with its ID, which is zero if it has left
+	kindAsk                // an owner of the receiving node
+	kindEnded              // the same, as the answer if that process has ended
 )
 
 // longestMessage has room for the longest datagram that quic-go reads, and for a ping that names all nodes.
 const longestMessage = 2048
 
-func appendPacket(b []byte, kind byte, p Packet) []byte {
-	b = append(b, kind, p.ECN, byte(p.To.Addr().BitLen()/8))
+// packetMessage returns a kindPacket message, with room for its signature.
+func packetMessage(p Packet) []byte {
+	return appendPacket(append(make([]byte, 0, len(p.Data)+96), kindPacket), p)
+}
+
+func appendPacket(b []byte, p Packet) []byte {
+	b = append(b, p.ECN, byte(p.To.Addr().BitLen()/8))
 	for _, a := range [...]netip.AddrPort{p.From, p.To} {
 		ip := a.Addr().As16()
 		b = binary.BigEndian.AppendUint16(append(b, ip[16-p.To.Addr().BitLen()/8:]...), a.Port())

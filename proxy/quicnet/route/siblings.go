@@ -81,23 +81,37 @@ func (s *siblings) serve(c *net.UnixConn) {
 	})
 }
 
+// link returns the connection to a generation. The caller holds mu.
+func (s *siblings) link(o owner) (*net.UnixConn, error) {
+	if s.listener == nil {
+		return nil, net.ErrClosed
+	} else if c := s.links[o]; c != nil {
+		return c, nil
+	}
+	c, err := net.DialUnix("unixpacket", nil, o.address())
+	if err == nil {
+		enlarge(c)
+		s.links[o] = c
+		s.serve(c)
+	}
+	return c, err
+}
+
+// ended reports whether a generation is dead.
+func (s *siblings) ended(o owner) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, err := s.link(o)
+	return errors.Is(err, unix.ECONNREFUSED)
+}
+
 // send passes a message to a generation, unless that is dead.
 func (s *siblings) send(o owner, message []byte) (alive bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.listener == nil {
-		return true
-	}
-	c := s.links[o]
-	var err error
-	if c == nil {
-		if c, err = net.DialUnix("unixpacket", nil, o.address()); errors.Is(err, unix.ECONNREFUSED) {
-			return false
-		} else if err == nil {
-			enlarge(c)
-			s.links[o] = c
-			s.serve(c)
-		}
+	c, err := s.link(o)
+	if errors.Is(err, unix.ECONNREFUSED) {
+		return false
 	}
 	if err == nil && writeNow(c, message) == nil {
 		s.mesh.Count(Forwarded)

@@ -13,33 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bufferSize is the size of the kernel's buffers for forwarded packets.
-const bufferSize = 4 << 20
-
-// enlarge sets a socket's buffers, beyond the system's limit if the process may. Smaller ones only drop more of a burst.
-func enlarge(c syscall.Conn) {
-	if raw, err := c.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			for _, option := range []int{unix.SO_RCVBUF, unix.SO_SNDBUF, unix.SO_RCVBUFFORCE, unix.SO_SNDBUFFORCE} {
-				_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, option, bufferSize)
-			}
-		})
-	}
-}
-
-// writeNow never waits, because the caller reads the packets of all clients.
-func writeNow(c syscall.Conn, message []byte) error {
-	raw, err := c.SyscallConn()
-	if err != nil {
-		return err
-	}
-	var failure error
-	if err := raw.Control(func(fd uintptr) { _, failure = unix.Write(int(fd), message) }); err != nil {
-		return err
-	}
-	return failure
-}
-
 // tunnel is the socket at which other nodes reach this one. Each process of the node has one, and takes messages for all.
 type tunnel struct {
 	address netip.AddrPort
@@ -86,7 +59,7 @@ type peer struct {
 	mu      sync.Mutex
 	signs   signs // of this round
 	verdict verdict
-	waiting map[[IDLength]byte]trigger // the last packet of each connection, since the node was last heard
+	waiting map[connectionID]trigger // the last packet of each connection, since the node was last heard
 }
 
 // follow opens and closes sockets, as the cluster has changed.
@@ -123,13 +96,14 @@ func (p *peer) dial(from netip.Addr) {
 		return
 	}
 	enlarge(conn)
+	keepErrors(conn)
 	p.conn.Store(conn)
 	read := func(b []byte) []byte {
 		for {
 			n, err := conn.Read(b)
 			if errors.Is(err, net.ErrClosed) {
 				return nil
-			} else if p.check(err) {
+			} else if p.check(conn, err) {
 				return b[:n]
 			}
 		}
@@ -153,8 +127,8 @@ func (p *peer) note(set func(*signs)) {
 }
 
 // check reports whether a system call has succeeded. The next one of either kind gets an ICMP error.
-func (p *peer) check(err error) bool {
-	if errors.Is(err, unix.ECONNREFUSED) {
+func (p *peer) check(conn *net.UDPConn, err error) bool {
+	if err != nil && refusedByPeer(conn) {
 		p.note(func(s *signs) { s.refused = true })
 	}
 	return err == nil
@@ -165,11 +139,8 @@ func (p *peer) send(message []byte) bool {
 	if conn == nil {
 		return false
 	}
-	err := writeNow(conn, message)
-	if !p.check(err) && errors.Is(err, unix.ECONNREFUSED) { // That was about an earlier message, and this one was not sent.
-		return p.check(writeNow(conn, message))
-	}
-	return err == nil
+	// The first error may be about an earlier message, and then this one was not sent.
+	return p.check(conn, writeNow(conn, message)) || p.check(conn, writeNow(conn, message))
 }
 
 // forward sends a packet to the node, unless it is dead. The kernel fragments what does not fit the path.
@@ -177,7 +148,7 @@ func (p *peer) forward(v *view, packet Packet, k *Key) (alive bool) {
 	if !p.await(packet, k) {
 		return false
 	}
-	if p.send(v.ring[0].sign(appendPacket(make([]byte, 0, len(packet.Data)+96), kindPacket, packet))) {
+	if p.send(v.ring[0].sign(packetMessage(packet))) {
 		p.mesh.Count(Forwarded)
 	} else {
 		p.mesh.Count(Failed)
@@ -194,10 +165,10 @@ func (p *peer) await(packet Packet, k *Key) (alive bool) {
 	}
 	if !IsLong(packet.Data) && p.mesh.waiting.Load() < mostWaiting {
 		if p.waiting == nil {
-			p.waiting = map[[IDLength]byte]trigger{}
+			p.waiting = map[connectionID]trigger{}
 		}
 		had := len(p.waiting)
-		p.waiting[[IDLength]byte(destination(packet.Data))] = trigger{packet.From, packet.To, k, len(packet.Data)}
+		p.waiting[connectionID(destination(packet.Data))] = trigger{packet.From, packet.To, k, len(packet.Data)}
 		p.mesh.waiting.Add(int64(len(p.waiting) - had))
 	}
 	return true

@@ -19,7 +19,7 @@ type signs struct {
 	acked   bool // It has answered a ping.
 	heard   bool // It has sent a ping or a beacon, or answered a heartbeat.
 	vouched bool // Another node hears it.
-	refused bool // A ping has caused ICMP "port unreachable".
+	refused bool // Its kernel has answered with ICMP "port unreachable".
 	wanted  bool // A client's packet was forwarded to it.
 	listed  bool // Heartbeats count it as alive.
 	gone    bool // see Peer.KernelSilent
@@ -29,14 +29,15 @@ type signs struct {
 
 // verdict decides whether another node is dead. The zero value is a node that was just heard.
 type verdict struct {
-	dead bool
+	dead   bool // Clients whose packets come to this node are reset.
+	killed bool // Its port is closed, which no partition can cause. So even the clients that send nothing are reset.
 
 	unacked int  // rounds since the last acknowledgement
 	unheard int  // rounds since the last sign of life that this node has seen itself
 	silent  int  // those of them in which this node could judge
 	vouched int  // rounds for which another node's word still counts
 	wanted  int  // rounds since the first packet that was forwarded in this silence
-	refused bool // in this silence; kernels limit the rate of ICMP errors
+	refused bool // in this silence; after a burst, kernels send one ICMP error a second
 	known   bool // It has answered a ping before.
 }
 
@@ -46,7 +47,8 @@ func (v verdict) next(s signs) verdict {
 		v.unacked, v.known = 0, true
 	}
 	if s.acked || s.heard {
-		return verdict{unacked: v.unacked, known: v.known}
+		// A process is killed in the middle of a round, and its last heartbeat may be noticed in the next one.
+		return verdict{unacked: v.unacked, known: v.known, refused: s.refused || v.refused && v.unacked == 1}
 	}
 	v.unheard++
 	v.refused = v.refused || s.refused
@@ -60,9 +62,10 @@ func (v verdict) next(s signs) verdict {
 		v.silent = 0
 	}
 	// A frozen process is silent too, but its port is open and its kernel answers.
-	ended := v.refused || s.gone
+	ended := (v.refused || s.gone) && v.silent >= deadAfter && v.vouched == 0
 	// If the tunnel has never worked, a firewall may be refusing it, and heartbeats reach each node only in turn.
-	v.dead = ended && v.silent >= deadAfter && v.vouched == 0 && v.wanted >= holdFor && (v.known || !s.listed)
+	v.dead = ended && v.wanted >= holdFor && (v.known || !s.listed)
+	v.killed = ended && v.refused && v.known
 	return v
 }
 
