@@ -22,7 +22,7 @@ type path struct{ from, to netip.AddrPort }
 // clients has what this process tells about its own clients.
 type clients struct {
 	mu     sync.Mutex
-	known  map[path]connectionID // It keeps closed connections, whose last packets would otherwise be news.
+	known  map[path]connectionID
 	news   map[path]connectionID // not yet told; zero if the connection has ended
 	rounds int
 }
@@ -48,6 +48,7 @@ func (m *Mesh) Lost(from, to netip.AddrPort) {
 	}
 	m.clients.mu.Lock()
 	defer m.clients.mu.Unlock()
+	delete(m.clients.known, path{from, to}) // The next packet of another connection from that port is news.
 	m.clients.news[path{from, to}] = connectionID{}
 }
 

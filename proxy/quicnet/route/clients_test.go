@@ -56,6 +56,8 @@ func TestSilentClientsOfADeadProcessAreReset(t *testing.T) {
 			stepUntil(t, "two clients", func() bool { return a.knows() == 2 }, b)
 			last := b.packet(40)
 			b.Saw(client, vip, last)
+			b.Lost(client, vip) // That was an earlier connection from this port.
+			b.Saw(client, vip, last)
 			b.Lost(clientAt(1), vip)
 			stepUntil(t, "one client", func() bool { return a.knows() == 1 }, b)
 			b.crash()

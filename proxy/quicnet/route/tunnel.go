@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -105,6 +106,9 @@ func (p *peer) dial(from netip.Addr) {
 				return nil
 			} else if p.check(conn, err) {
 				return b[:n]
+			} else if !errors.As(err, new(syscall.Errno)) {
+				// After an ICMP error on a socket that cannot send, Go's poller fails every read until the next event.
+				time.Sleep(Round / 10)
 			}
 		}
 	}

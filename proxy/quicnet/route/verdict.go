@@ -30,7 +30,7 @@ type signs struct {
 // verdict decides whether another node is dead. The zero value is a node that was just heard.
 type verdict struct {
 	dead   bool // Clients whose packets come to this node are reset.
-	killed bool // Its port is closed, which no partition can cause. So even the clients that send nothing are reset.
+	killed bool // Its port is still closed after the silence. So even the clients that send nothing are reset.
 
 	unacked int  // rounds since the last acknowledgement
 	unheard int  // rounds since the last sign of life that this node has seen itself
@@ -65,7 +65,8 @@ func (v verdict) next(s signs) verdict {
 	ended := (v.refused || s.gone) && v.silent >= deadAfter && v.vouched == 0
 	// If the tunnel has never worked, a firewall may be refusing it, and heartbeats reach each node only in turn.
 	v.dead = ended && v.wanted >= holdFor && (v.known || !s.listed)
-	v.killed = ended && v.refused && v.known
+	// An earlier refusal may have come from the node's firewall while it was reloaded.
+	v.killed = ended && s.refused && v.known
 	return v
 }
 
