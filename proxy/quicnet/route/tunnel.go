@@ -143,8 +143,12 @@ func (p *peer) send(message []byte) bool {
 	if conn == nil {
 		return false
 	}
-	// The first error may be about an earlier message, and then this one was not sent.
-	return p.check(conn, writeNow(conn, message)) || p.check(conn, writeNow(conn, message))
+	for range 2 { // The first error may be about an earlier message, and then this one was not sent.
+		if p.check(conn, writeNow(conn, message)) {
+			return true
+		}
+	}
+	return false
 }
 
 // forward sends a packet to the node, unless it is dead. The kernel fragments what does not fit the path.
