@@ -106,7 +106,11 @@ func (c *cluster) start(name string) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { x.Run(ctx) })
-	n.stop = func() { cancel(); running.Wait() }
+	n.stop = func() {
+		cancel()
+		running.Wait()
+		synctest.Wait() // until the other nodes have noticed
+	}
 	c.t.Cleanup(n.stop)
 	c.mu.Lock()
 	c.nodes[name] = n
