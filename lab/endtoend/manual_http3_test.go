@@ -55,6 +55,8 @@ func TestTheManualsHTTP3(t *testing.T) {
 				switch request.URL.Path {
 				case "/large":
 					_, _ = w.Write(large)
+				case "/medium":
+					_, _ = w.Write(large[:256<<10])
 				case "/held":
 					fmt.Fprintln(w, "begun")
 					_ = http.NewResponseController(w).Flush()
@@ -85,8 +87,8 @@ func TestTheManualsHTTP3(t *testing.T) {
 			const get = "rm -rf got; mkdir got; gtlsclient --exit-on-all-streams-close --download got %s www.example.com 443 https://www.example.com/%s"
 			r.does("client", fmt.Sprintf(get, "--quiet", "large; cmp got/large large"))
 			r.does("client", fmt.Sprintf(get, "--quiet --change-local-addr 20ms", "large; cmp got/large large"))
-			// This request waits until the client has another port.
-			r.does("client", fmt.Sprintf(get, "--change-local-addr 100ms --delay-stream 200ms", ""), "Local address is now", "PATH_RESPONSE", ":status: 200")
+			// This request waits until the client has another port. Its response takes several round trips, and so outlasts the path's validation.
+			r.does("client", fmt.Sprintf(get, "--no-quic-dump --no-http-dump --change-local-addr 100ms --delay-stream 200ms", "medium"), "Local address is now", "PATH_RESPONSE", ":status: 200")
 		})
 		r.chapter("http3", "Chromium", func() {
 			r.applies(strings.Replace(document, "http3: true", "http3: true\n    routes: [{name: p, path: /protocol, variables: true, respond: {status: 200, headers: {X-Protocol: '${http.version}'}}}]", 1))

@@ -237,18 +237,28 @@ func (s *testbed) conclusiveAfter(t *testing.T, ready func(), argv ...string) re
 }
 
 // longestPause returns how late the prober of a drill has been. The tests allow much of that, so that a run on a busy machine can pass. But
-// a pause of the whole machine makes the router's BFD drop healthy nodes, so it also explains a failure.
+// a pause of the whole machine makes the router's BFD drop healthy nodes, so it also explains a failure. So does a stall
+// of the command that silences a machine: packets are lost from some moment within it, but the limits count from its end.
 func longestPause(r result) (pause time.Duration) {
 	var report struct {
 		Runs []struct {
 			Prober struct {
 				MaxLateMS float64 `json:"max_late_ms"`
 			}
+			Steps []struct {
+				Name   string
+				TookMS float64 `json:"took_ms"`
+			}
 		}
 	}
 	_ = json.Unmarshal([]byte(r.stdout), &report) // Without a report, nothing excuses the failure.
 	for _, run := range report.Runs {
 		pause = max(pause, time.Duration(run.Prober.MaxLateMS*float64(time.Millisecond)))
+		for _, step := range run.Steps {
+			if step.Name == "silence" {
+				pause = max(pause, time.Duration(step.TookMS*float64(time.Millisecond)))
+			}
+		}
 	}
 	return pause
 }

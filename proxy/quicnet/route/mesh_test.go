@@ -196,14 +196,12 @@ func TestWaitingClientsAreResetWithTheVerdict(t *testing.T) {
 }
 
 func TestANodeVouchesForThoseThatItHears(t *testing.T) {
-	all := meshOf(t, "a", "b", "c")
-	a, b, c := all[0], all[1], all[2]
-	b.Close()
-	c.Close()
+	// b and c never open, or their first pings could be read at any time.
+	a, b, c := open(t, "a", Cluster{Peers: []Peer{{Name: "b", Tunnel: freeport.Local(t)}, {Name: "c", Tunnel: freeport.Local(t)}}}), New("b"), New("c")
 	for range 3 * vouchFor {
 		a.step()
 	}
-	a.route(b.Key().sign(append([]byte{kindBeacon}, b.self[:nodeLength]...)))
+	a.route(a.Key().sign(append([]byte{kindBeacon}, b.self[:nodeLength]...)))
 	v := a.view.Load()
 	ack := v.vouch(slices.Concat(b.self[:nodeLength], c.self[:nodeLength]))
 	if !bytes.Equal(ack[1:], b.self[:nodeLength]) {
