@@ -20,7 +20,7 @@ func classesFor(kind string) []string {
 	if kind == "package" {
 		return []string{"timed", "norace", "external"}
 	}
-	return []string{"norace", "allocs", "alone", "peers"}
+	return []string{"norace", "allocs", "alone", "peers", "newest"}
 }
 
 // Classes checks the //test: comments by which tests declare how test.sh runs them. A mistake there would silently take

@@ -9,6 +9,7 @@
 #   //test:allocs    test: counts allocations, so it also runs without the race detector, which allocates itself
 #   //test:alone     test: makes the kernel hold a CPU, so it runs before all others
 #   //test:peers     test: also runs with the newest HAProxy and nginx
+#   //test:newest    test: runs only with the newest HAProxy and nginx
 #   //test:external  package: needs root or other programs, so `make unit` leaves it out
 set -euo pipefail
 : "${GO:=go}"
@@ -106,8 +107,8 @@ labs)
 	;;
 background)
 	failed=0
-	PHAROS_BIN=$bin/pharos without_race "packages that only compute" $(packages norace) || failed=1
-	PHAROS_PEERS=$bin/peers without_race "imports compared with the newest HAProxy and nginx" -run "$(pattern peers)" $(having peers) || failed=1
+	PHAROS_BIN=$bin/pharos without_race "packages that only compute" -skip "$(pattern newest)" $(packages norace) || failed=1
+	PHAROS_PEERS=$bin/peers without_race "imports compared with the newest HAProxy and nginx" -run "$(pattern '(peers|newest)')" $(having '(peers|newest)') || failed=1
 	untimed || failed=1
 	without_race "other tests without the race detector" -run "$(pattern '(norace|allocs)')" $(having '(norace|allocs)' | without $(packages norace)) || failed=1
 	(($# == 0)) || make --no-print-directory --keep-going "$@" || failed=1
@@ -115,7 +116,7 @@ background)
 	;;
 unit)
 	prepare
-	without_race "unit tests" -short -p "${PACKAGES:-6}" -skip "$(pattern '(norace|alone|peers)')" $(all_packages | without $(packages '(timed|external)'))
+	without_race "unit tests" -short -p "${PACKAGES:-6}" -skip "$(pattern '(norace|alone|peers|newest)')" $(all_packages | without $(packages '(timed|external)'))
 	;;
 race)
 	prepare

@@ -15,7 +15,7 @@ import (
 	"github.com/quic-go/quic-go/http3"
 )
 
-//test:peers
+//test:newest
 func TestHTTP3DoesTheSame(t *testing.T) {
 	if os.Getenv("PHAROS_PEERS") == "" {
 		t.Skip("the HAProxy and nginx of Debian 12 have no QUIC: set PHAROS_PEERS")
