@@ -3,11 +3,14 @@ package bgp
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/netip"
 	"os/exec"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/net/ipv6"
 
 	"github.com/pharos-lb/pharos/bgp/discover"
 )
@@ -170,6 +173,33 @@ func TestAnUnnumberedSessionFollowsItsLink(t *testing.T) {
 
 	run(t, "sh", "-c", "ip link set r1 down && ip addr add fe80::3/64 dev r1 && ip link set r1 up")
 	awaitStatus(t, s, "tor1", "duplicate address detection", says("tentative"))
+}
+
+// FRR before version 10 may forget an earlier advertisement, and then ignores all later ones.
+func TestTheFirstAdvertisementFollowsTheLinkByASecond(t *testing.T) {
+	if ranBesideOthers(t) {
+		return
+	}
+	run(t, "sh", "-ec", `echo 0 >/proc/sys/net/ipv6/conf/default/accept_dad; ip link add r1 type veth peer name port; ip link set port up`)
+	port, err := net.ListenPacket("ip6:ipv6-icmp", "::")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer port.Close()
+	s := startSpeaker(t)
+	reconcile(t, s, state(discovered(1, discover.Target{Interface: "r1"})))
+	awaitStatus(t, s, "tor1", "the link down", says("interface r1 is down"))
+	before := time.Now()
+	run(t, "ip", "link", "set", "r1", "up")
+	_ = port.SetDeadline(time.Now().Add(20 * time.Second))
+	for message := make([]byte, 1500); ipv6.ICMPType(message[0]) != ipv6.ICMPTypeRouterAdvertisement; {
+		if _, _, err := port.ReadFrom(message); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if after := time.Since(before); after < time.Second {
+		t.Errorf("it came after %s", after)
+	}
 }
 
 func TestARouterWithoutExtendedNextHopsGetsOnlyIPv6(t *testing.T) {

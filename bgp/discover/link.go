@@ -22,6 +22,10 @@ const (
 	advertiseEach = 3
 	// answersPerTick limits the advertisements that solicitations and new routers can cause.
 	answersPerTick = 3
+	// quiet is how long the node sends nothing on a link that has come up. Before version 10, FRR's bgpd gets each event
+	// of a link twice, on two sockets. If an advertisement overtakes the second "down", bgpd forgets the node's address,
+	// zebra never reports it again, and the session stays down until the link fails once more.
+	quiet = time.Second
 	// hopLimit proves that a message comes from the link itself (RFC 4861 6.1.2).
 	hopLimit = 255
 )
@@ -96,6 +100,8 @@ func (l link) add(a netip.Addr) error {
 func watchLink(ctx context.Context, name string, known Result, changed <-chan struct{}, report func(Result)) error {
 	// The router is remembered while the link is down, because it most likely comes back with it.
 	r := &routers{current: known.Router.WithZone("")}
+	var wasDown bool
+	var quietUntil time.Time
 	for ctx.Err() == nil {
 		l, problem, err := lookUp(name, known.Local.WithZone(""))
 		if err != nil {
@@ -109,7 +115,15 @@ func watchLink(ctx context.Context, name string, known Result, changed <-chan st
 			}
 			continue
 		}
-		if problem == "" {
+		if wasDown {
+			quietUntil = time.Now().Add(quiet)
+		}
+		var quietEnds <-chan time.Time
+		switch wasDown = problem != ""; {
+		case wasDown:
+		case time.Now().Before(quietUntil):
+			problem, quietEnds = "interface "+name+" has just come up", time.After(time.Until(quietUntil))
+		default:
 			known.Local = l.local
 			if err := l.watch(ctx, r, changed, report); err != nil {
 				return err
@@ -118,6 +132,7 @@ func watchLink(ctx context.Context, name string, known Result, changed <-chan st
 		}
 		report(Result{Problem: problem})
 		select {
+		case <-quietEnds:
 		case <-changed:
 		case <-ctx.Done():
 		}
