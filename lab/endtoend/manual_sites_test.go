@@ -18,7 +18,9 @@ func TestTheManualsSites(t *testing.T) {
 			if r.lab, err = netns.Open("two-sites"); err != nil {
 				r.t.Fatal(err)
 			}
-			r.outlastPauses("fast", "core", "tor1", "tor2")
+			for _, router := range []string{"core", "tor1", "tor2"} { // BFD must outlast a pause of the machine.
+				r.does(router, "vtysh -c configure -c bfd -c 'profile fast' -c 'detect-multiplier 40'")
+			}
 			for _, neighbor := range []string{"tor1-n1", "tor1-n2", "tor1-n3"} {
 				r.does("n1", "pharos set neighbors."+neighbor+".bfd.multiplier 40")
 			}

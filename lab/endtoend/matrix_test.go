@@ -2,6 +2,7 @@ package endtoend
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -101,10 +102,13 @@ var ofServers = []drillRow{
 	{name: "slow-bodies"},
 	{name: "slow-readers"},
 	{name: "syn-flood"},
-	{name: "quic-flood"},
 	{name: "http2-resets"},
 	{name: "greedy-client"},
 }
+
+// ofQUICFlood takes two slow processors, on which the usual 200 probes a second would be too many handshakes even
+// without the flood. Probes then lose packets, and each loss doubles their wait.
+var ofQUICFlood = []drillRow{{name: "quic-flood", args: "--interval 50ms --before 1s --max-slow 5s --probe-timeout 20s"}}
 
 // switched has the drills in the lab without a router that differ from the others.
 var switched = []drillRow{
@@ -155,6 +159,11 @@ func TestDrillMatrixOfMachines(t *testing.T) {
 	bringUp(t, "machines", "--topology", keepingNextHops(t), "--disk", "128").runsDrills(t, ofMachines)
 }
 
+func TestDrillMatrixOfAQUICFlood(t *testing.T) {
+	heavy(t)
+	bringUp(t, "quicflood", "--topology", keepingNextHops(t)).runsDrills(t, ofQUICFlood)
+}
+
 func (s *testbed) runsDrills(t *testing.T, rows []drillRow) {
 	for _, row := range rows {
 		t.Run(strings.TrimSpace(row.name+" "+row.args), func(t *testing.T) { row.run(t, s) })
@@ -174,29 +183,33 @@ func alone() bool { return os.Getenv("PHAROS_DRILL_REPEAT") != "" }
 
 // withPatientBFD is the lab's first topology with BFD that outlasts a pause of 1.5 s. It is for drills in which the router must keep
 // its next hops. With the usual 150 ms, the router rightly drops nodes whenever a busy machine stands still.
-func withPatientBFD(t *testing.T) string {
+func withPatientBFD(t *testing.T) string { return withSlowBFD(t, "anycast", 7) }
+
+// withSlowBFD returns a copy of a built-in topology whose BFD gives up after so many intervals of 250 ms. Each end waits
+// for as many packets as the other one names (RFC 5880 section 6.8.4). A longer interval also saves processor time,
+// since FRR's bfdd polls without a pause for up to a millisecond before each packet that it sends.
+func withSlowBFD(t *testing.T, topology string, multiplier int) string {
 	t.Helper()
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS("../topo")); err != nil {
+	bundle, err := topo.Open(topology)
+	if err == nil {
+		bundle, err = bundle.Edited(strings.NewReplacer(
+			"bfd: {}", fmt.Sprintf("bfd: {interval: 250ms, multiplier: %d}", multiplier),
+			"detect-multiplier 3\n", fmt.Sprintln("detect-multiplier", multiplier),
+			"-interval 50\n", "-interval 250\n"))
+	}
+	if err == nil {
+		err = bundle.CopyTo(dir)
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
-	// Each end waits for as many packets as the other one names (RFC 5880 section 6.8.4). The interval is longer too,
-	// since FRR's bfdd polls without a pause for up to a millisecond before each packet that it sends.
-	for _, change := range []struct{ file, old, replacement string }{
-		{"cluster.yaml", "bfd: {}", "bfd: {interval: 250ms, multiplier: 7}"},
-		{"bfdd.conf", "detect-multiplier 3\n", "detect-multiplier 7\n"},
-		{"bfdd.conf", "-interval 50\n", "-interval 250\n"},
-	} {
-		file := filepath.Join(dir, "anycast", change.file)
-		text, err := os.ReadFile(file)
-		if err != nil || !strings.Contains(string(text), change.old) {
-			t.Fatalf("%s does not say %q: %v", file, change.old, err)
-		}
-		if err := os.WriteFile(file, []byte(strings.ReplaceAll(string(text), change.old, change.replacement)), 0o644); err != nil {
-			t.Fatal(err)
+	for _, file := range []string{bundle.ClusterFile(), topology + "/bfdd.conf"} {
+		if text, err := os.ReadFile(filepath.Join(dir, file)); !strings.Contains(string(text), "250") {
+			t.Fatalf("%s has its usual timers: %v", file, err)
 		}
 	}
-	return filepath.Join(dir, "anycast.clab.yml")
+	return filepath.Join(dir, bundle.File)
 }
 
 // The kernel of this lab keeps the processors so busy that nodes of a tight lab beside it lost their leases.
@@ -220,20 +233,23 @@ func (s *testbed) conclusive(t *testing.T, argv ...string) result {
 // conclusiveAfter is conclusive, and calls ready before each run.
 func (s *testbed) conclusiveAfter(t *testing.T, ready func(), argv ...string) result {
 	t.Helper()
-	ready()
-	r := s.run(argv...)
-	for range 2 {
-		if r.code == invalid {
-			t.Logf("AGAIN  the run was invalid\n%s", r.stderr)
-		} else if pause := longestPause(r); r.code == 1 && pause > oracle.DefaultMaxLate {
-			t.Logf("AGAIN  the run failed, but the machine paused for %v\n%s", pause, r.stderr)
-		} else {
-			break
-		}
+	for run := 1; ; run++ {
 		ready()
-		r = s.run(argv...)
+		watch, began := machinePauses(), time.Now()
+		r := s.run(argv...)
+		switch late, pauses := longestPause(r), watch.since(began); {
+		case run == 3:
+			return r
+		case r.code == invalid:
+			t.Logf("AGAIN  the run was invalid\n%s", r.stderr)
+		case r.code == 1 && late > oracle.DefaultMaxLate:
+			t.Logf("AGAIN  the run failed, but the machine paused for %v\n%s", late, r.stderr)
+		case r.code == 1 && len(pauses) > 0: // The prober misses a pause of another processor.
+			t.Logf("AGAIN  the run failed, but %v\n%s", pauses[0], r.stderr)
+		default:
+			return r
+		}
 	}
-	return r
 }
 
 // longestPause returns how late the prober of a drill has been. The tests allow much of that, so that a run on a busy machine can pass. But
@@ -329,11 +345,11 @@ func (row drillRow) run(t *testing.T, s *testbed) {
 // TestTheMatrixHasEveryDrill needs no lab.
 func TestTheMatrixHasEveryDrill(t *testing.T) {
 	for _, s := range drill.Scenarios() {
-		if !slices.ContainsFunc(slices.Concat(ofNodes, ofControl, ofMachines, ofShortage, ofServers, ofHTTP3), func(row drillRow) bool { return row.name == s.Name }) {
+		if !slices.ContainsFunc(slices.Concat(ofNodes, ofControl, ofMachines, ofShortage, ofServers, ofQUICFlood, ofHTTP3), func(row drillRow) bool { return row.name == s.Name }) {
 			t.Errorf("%s is in no row: `make test-drills` would not run it", s.Name)
 		}
 	}
-	for _, row := range slices.Concat(ofNodes, ofControl, ofMachines, ofShortage, ofServers, ofHTTP3, switched) {
+	for _, row := range slices.Concat(ofNodes, ofControl, ofMachines, ofShortage, ofServers, ofQUICFlood, ofHTTP3, switched) {
 		if _, err := drill.Find(row.name); err != nil {
 			t.Error(err)
 		}

@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -20,7 +18,7 @@ import (
 func TestTwoSites(t *testing.T) {
 	tight(t)
 	manual := openManual(t)
-	s := bringUp(t, "twosites", "--topology", patientSites(t))
+	s := bringUp(t, "twosites", "--topology", withSlowBFD(t, "two-sites", 3))
 	drill := func(t *testing.T, line string) report.Run {
 		t.Helper()
 		argv := slices.Concat([]string{s.binary}, strings.Fields(line)[1:], []string{
@@ -127,23 +125,6 @@ func TestCampaignInTwoSites(t *testing.T) {
 	if r.code != 0 || !strings.HasPrefix(r.stdout, "PASSED: 3 steps") {
 		t.Errorf("exit code %d\n%s%s", r.code, r.stderr, r.stdout)
 	}
-}
-
-// patientSites returns the topology with BFD timers that outlast a pause of the machine.
-func patientSites(t *testing.T) string {
-	t.Helper()
-	dir := t.TempDir()
-	bundle, err := topo.Open("two-sites")
-	if err == nil {
-		bundle, err = bundle.Edited(strings.NewReplacer("-interval 50\n", "-interval 250\n"))
-	}
-	if err == nil {
-		err = bundle.CopyTo(dir)
-	}
-	if text, _ := os.ReadFile(filepath.Join(dir, "two-sites", "bfdd.conf")); err != nil || !strings.Contains(string(text), "250") {
-		t.Fatalf("%v, and the timers are %s", err, text)
-	}
-	return filepath.Join(dir, bundle.File)
 }
 
 func (s *testbed) killServers(site string) {

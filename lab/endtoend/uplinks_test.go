@@ -15,15 +15,13 @@ import (
 // TestTwoUplinks follows "Nodes with two uplinks" in routers.md. The nodes reach each other only by their own announcements.
 func TestTwoUplinks(t *testing.T) {
 	patient(t)
-	r := newReader(bringUp(t, "uplinks", "--topology", "fabric"), openManual(t))
-	r.outlastPauses("fabric", "spine1", "spine2", "leaf1", "leaf2")
+	r := newReader(bringUp(t, "uplinks", "--topology", withSlowBFD(t, "fabric", 7)), openManual(t))
 	nodes := []string{"n1", "n2", "n3"}
-	original, err := os.ReadFile("../topo/fabric/cluster.yaml")
+	original, err := os.ReadFile(r.lab.ClusterFile())
 	if err != nil {
 		t.Fatal(err)
 	}
-	document := strings.ReplaceAll(string(original), "bfd: {}", "bfd: {multiplier: 40}")
-	document = strings.Replace(document, "protocol: tcp, pool: echo}", "protocol: tcp, pool: echo, dataplane: auto}\n  - {name: push, vip: web, port: 82, protocol: tcp, pool: push, dataplane: auto}", 1)
+	document := strings.Replace(string(original), "protocol: tcp, pool: echo}", "protocol: tcp, pool: echo, dataplane: auto}\n  - {name: push, vip: web, port: 82, protocol: tcp, pool: push, dataplane: auto}", 1)
 	document += "  - {name: push, servers: [{name: b1, address: \"10.0.0.21:8082\"}]}\n"
 	r.put("cluster.yaml", document)
 	r.put("secret", rand.Text())
@@ -145,12 +143,4 @@ func TestTwoUplinks(t *testing.T) {
 		r.start("n3")
 		whole()
 	})
-}
-
-// outlastPauses lets routers' BFD outlast a machine that stands still, in a test that BFD has no part in.
-func (r *reader) outlastPauses(profile string, routers ...string) {
-	r.t.Helper()
-	for _, router := range routers {
-		r.does(router, "vtysh -c configure -c bfd -c 'profile "+profile+"' -c 'detect-multiplier 40'")
-	}
 }

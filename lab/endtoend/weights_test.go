@@ -51,7 +51,7 @@ func (s *testbed) weighs(weights ...float64) bool {
 // and UDP flows must stay on their nodes.
 func TestUnequalNodes(t *testing.T) {
 	tight(t)
-	s := bringUp(t, "weights")
+	s := bringUp(t, "weights", "--topology", withPatientBFD(t))
 	const idle = 8 * time.Second // The flows rest while a command runs, which is slow on a busy machine.
 	s.echoDatagrams("b1", "10.0.21.2:8081")
 	s.apply(s.write("more.yaml", strings.TrimSpace(s.must("n1", "cat", s.clusterYAML("protocol: tcp, pool: echo}", fmt.Sprintf(`protocol: tcp, pool: echo}

@@ -75,7 +75,9 @@ untimed() { with_race "other tests with the race detector" -skip "$(pattern '(no
 summary() {
 	"$bin/gotestsum" --format none --hide-summary skipped --raw-command -- cat "$results"/*.json || true
 	grep -ho ': AGAIN [^"]*' "$results"/*.json | sed 's/^: AGAIN/again:/; s/\\n$//' || true
-	"$bin/gotestsum" --format none --hide-summary output --raw-command -- cat "$results"/*.json || true
+	# Logs of labs are long, so the very end has only the first lines of each error.
+	"$bin/gotestsum" --format none --raw-command -- awk '/"OutputType":"error"/ { left = 6 }
+		!/"Action":"output"/ || /"OutputType":"error/ && left-- > 0' "$results"/*.json | cut -c 1-300 || true
 }
 
 prepare() {
