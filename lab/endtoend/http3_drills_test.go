@@ -26,7 +26,9 @@ import (
 )
 
 const (
-	overHTTP3 = "--http3 --interval 20ms --held 30 "
+	// handshakes slows the probes down. On a slow machine, each takes 10 ms of processor time at its two ends.
+	handshakes = "--interval 50ms --before 1s "
+	overHTTP3  = "--http3 " + handshakes + "--held 30 "
 	// quicVIP is the listener that "pharos drill stage" adds.
 	quicVIP = "198.51.100.1:8443"
 )
@@ -34,8 +36,8 @@ const (
 // ofHTTP3 are the drills over HTTP/3. The manual shows the first two. The lab's BFD takes 1.75 s, so a silent node's
 // clients are served in time only if they are reset.
 var ofHTTP3 = []drillRow{
-	{name: "migrate", args: "--interval 20ms --held 30 --hold 1500ms --vip 2001:db8:100::1", core: true},
-	{name: "node-kill", args: "--interval 20ms --held 30", gap: "1s", core: true},
+	{name: "migrate", args: handshakes + "--held 30 --hold 1500ms --vip 2001:db8:100::1", core: true},
+	{name: "node-kill", args: handshakes + "--held 30", gap: "1s", core: true},
 	{name: "drain", args: overHTTP3, core: true},
 	{name: "rolling-upgrade", args: overHTTP3 + "--settle 300ms"},
 	{name: "leave", args: overHTTP3},
@@ -44,7 +46,7 @@ var ofHTTP3 = []drillRow{
 
 // TestDrillMatrixOfHTTP3 runs the drills, and checks what the nodes share and must never do to each other's clients.
 func TestDrillMatrixOfHTTP3(t *testing.T) {
-	patient(t)
+	tight(t)
 	manual := openManual(t)
 	s := bringUp(t, "http3", "--topology", withPatientBFD(t))
 	s.must("n1", "pharos", "drill", "stage", "--http3-like", "198.51.100.1:80")
@@ -90,13 +92,13 @@ func (s *testbed) withQUICClients(do func(*follow.Prober)) []record.Held {
 	ctx, cancel := context.WithTimeout(s.t.Context(), 2*patience)
 	defer cancel()
 	clients, err := follow.Start(ctx, s.lab.Command(ctx, "client", s.binary, "drill", "probe", "--http3", "--target", quicVIP, "--stop-with-stdin",
-		"--interval", "20ms", "--duration", "5m", "--timeout", "20s", "--held", "24", "--held-timeout", "25s", "--held-path", "/slow?ms=50"))
+		"--interval", "50ms", "--duration", "5m", "--timeout", "20s", "--held", "24", "--held-timeout", "25s", "--held-path", "/slow?ms=150"))
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.awaitProbes(clients, 15)
+	s.awaitProbes(clients, 8)
 	do(clients)
-	s.awaitProbes(clients, 10)
+	s.awaitProbes(clients, 5)
 	if err := clients.Stop(ctx); err != nil {
 		s.t.Fatal(err)
 	}
@@ -117,7 +119,7 @@ func (s *testbed) withQUICClients(do func(*follow.Prober)) []record.Held {
 	return held
 }
 
-// awaitProbes waits for so many more answers to new connections, which come 50 times a second.
+// awaitProbes waits for so many more answers to new connections, which come 20 times a second.
 func (s *testbed) awaitProbes(clients *follow.Prober, n int) {
 	s.t.Helper()
 	since := time.Now().UnixNano()
@@ -161,7 +163,7 @@ func (s *testbed) resetsNothingInAPartition(rules string) {
 			}
 			return nil
 		})
-		s.awaitProbes(clients, 25)
+		s.awaitProbes(clients, 10)
 	})
 	stalled := map[bool]int{} // by whether they had a new ID
 	for _, h := range held {
@@ -181,7 +183,7 @@ func (s *testbed) resetsNothingOfAFrozenNode() {
 	held := s.withQUICClients(func(clients *follow.Prober) {
 		err := fault.With(s.t.Context(), inlab.Freeze(s.lab, "n2"), func(context.Context, fault.Moment, fault.Revert) error {
 			s.awaitNextHops(hop1, hop3)
-			s.awaitProbes(clients, 50)
+			s.awaitProbes(clients, 20)
 			return nil
 		})
 		if err != nil {

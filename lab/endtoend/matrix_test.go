@@ -102,13 +102,11 @@ var ofServers = []drillRow{
 	{name: "slow-bodies"},
 	{name: "slow-readers"},
 	{name: "syn-flood"},
+	// The flood alone takes most of two slow processors. Probes then lose packets, and each loss doubles their wait.
+	{name: "quic-flood", args: handshakes + "--max-slow 5s --probe-timeout 20s"},
 	{name: "http2-resets"},
 	{name: "greedy-client"},
 }
-
-// ofQUICFlood takes two slow processors, on which the usual 200 probes a second would be too many handshakes even
-// without the flood. Probes then lose packets, and each loss doubles their wait.
-var ofQUICFlood = []drillRow{{name: "quic-flood", args: "--interval 50ms --before 1s --max-slow 5s --probe-timeout 20s"}}
 
 // switched has the drills in the lab without a router that differ from the others.
 var switched = []drillRow{
@@ -157,11 +155,6 @@ func TestDrillMatrixOfControl(t *testing.T) {
 func TestDrillMatrixOfMachines(t *testing.T) {
 	patient(t)
 	bringUp(t, "machines", "--topology", keepingNextHops(t), "--disk", "128").runsDrills(t, ofMachines)
-}
-
-func TestDrillMatrixOfAQUICFlood(t *testing.T) {
-	heavy(t)
-	bringUp(t, "quicflood", "--topology", keepingNextHops(t)).runsDrills(t, ofQUICFlood)
 }
 
 func (s *testbed) runsDrills(t *testing.T, rows []drillRow) {
@@ -253,28 +246,18 @@ func (s *testbed) conclusiveAfter(t *testing.T, ready func(), argv ...string) re
 }
 
 // longestPause returns how late the prober of a drill has been. The tests allow much of that, so that a run on a busy machine can pass. But
-// a pause of the whole machine makes the router's BFD drop healthy nodes, so it also explains a failure. So does a stall
-// of the command that silences a machine: packets are lost from some moment within it, but the limits count from its end.
+// a pause of the whole machine makes the router's BFD drop healthy nodes, so it also explains a failure.
 func longestPause(r result) (pause time.Duration) {
 	var report struct {
 		Runs []struct {
 			Prober struct {
 				MaxLateMS float64 `json:"max_late_ms"`
 			}
-			Steps []struct {
-				Name   string
-				TookMS float64 `json:"took_ms"`
-			}
 		}
 	}
 	_ = json.Unmarshal([]byte(r.stdout), &report) // Without a report, nothing excuses the failure.
 	for _, run := range report.Runs {
 		pause = max(pause, time.Duration(run.Prober.MaxLateMS*float64(time.Millisecond)))
-		for _, step := range run.Steps {
-			if step.Name == "silence" {
-				pause = max(pause, time.Duration(step.TookMS*float64(time.Millisecond)))
-			}
-		}
 	}
 	return pause
 }
@@ -345,11 +328,11 @@ func (row drillRow) run(t *testing.T, s *testbed) {
 // TestTheMatrixHasEveryDrill needs no lab.
 func TestTheMatrixHasEveryDrill(t *testing.T) {
 	for _, s := range drill.Scenarios() {
-		if !slices.ContainsFunc(slices.Concat(ofNodes, ofControl, ofMachines, ofShortage, ofServers, ofQUICFlood, ofHTTP3), func(row drillRow) bool { return row.name == s.Name }) {
+		if !slices.ContainsFunc(slices.Concat(ofNodes, ofControl, ofMachines, ofShortage, ofServers, ofHTTP3), func(row drillRow) bool { return row.name == s.Name }) {
 			t.Errorf("%s is in no row: `make test-drills` would not run it", s.Name)
 		}
 	}
-	for _, row := range slices.Concat(ofNodes, ofControl, ofMachines, ofShortage, ofServers, ofQUICFlood, ofHTTP3, switched) {
+	for _, row := range slices.Concat(ofNodes, ofControl, ofMachines, ofShortage, ofServers, ofHTTP3, switched) {
 		if _, err := drill.Find(row.name); err != nil {
 			t.Error(err)
 		}

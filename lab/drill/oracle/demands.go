@@ -104,12 +104,16 @@ func (j *judge) clean(step Step, limit, to time.Duration) (string, time.Duration
 }
 
 // BeyondRouter demands that the longest gap exceeds the router's own convergence by at most this time. The convergence
-// counts from the end of the first step, so that a slow injection does not raise the limit.
+// counts from the moment within the first step at which probes began to fail. So a command that is slow before that
+// moment does not raise the limit, and one that is slow after it does not lower the limit.
 type BeyondRouter struct{ Limit time.Duration }
 
 func (d BeyondRouter) judge(j *judge, f span) (string, time.Duration, string, *Reason) {
 	if !j.v.Windows[1].Observed { // that is a doubt already
 		return "", 0, "", nil
+	}
+	if len(j.v.Outages) > 0 {
+		f.from = min(f.from, max(0, j.v.Outages[0].Start))
 	}
 	converged, wrong := max(0, j.v.Windows[1].Converged-f.from), ""
 	if j.v.LongestGap > converged+d.Limit {

@@ -11,19 +11,21 @@ import (
 
 func TestAGapIsJudgedBeyondTheRoutersConvergence(t *testing.T) {
 	for _, tc := range []struct {
-		name           string
-		injection, gap int64
-		converged      string
-		passes         bool
+		name              string
+		effect, done, gap int64 // The first two count from the start of the injection.
+		converged         string
+		passes            bool
 	}{
-		{"within the limit", ms, 370 * ms, "79ms", true},
-		{"beyond it", ms, 390 * ms, "79ms", false},
-		{"a slow injection does not raise the limit", 60 * ms, 370 * ms, "20ms", false},
+		{"within the limit", 0, ms, 370 * ms, "80ms", true},
+		{"beyond it", 0, ms, 390 * ms, "80ms", false},
+		{"an injection that is slow before its effect", 60 * ms, 60 * ms, 370 * ms, "20ms", false},
+		{"an injection that is slow after its effect", 0, 60 * ms, 370 * ms, "80ms", true},
+		{"probes that fail only after the injection", 60 * ms, 10 * ms, 360 * ms, "70ms", true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			h := good()
-			h.Steps[0].Done, h.Demands = at(killAt+tc.injection), []Demand{BeyondRouter{Limit: 300 * time.Millisecond}}
-			fail(&h, killAt, killAt+tc.gap, 1, record.Refused, record.Connecting)
+			h.Steps[0].Done, h.Demands = at(killAt+tc.done), []Demand{BeyondRouter{Limit: 300 * time.Millisecond}}
+			fail(&h, killAt+tc.effect, killAt+tc.effect+tc.gap, 1, record.Refused, record.Connecting)
 			if v := Judge(h, Limits{}); v.Passed() != tc.passes || len(v.Checks) != 1 || !strings.Contains(v.Checks[0].What, "took "+tc.converged) {
 				t.Errorf("invalid %v, broken %v, checks %v", v.Invalid, v.Broken, v.Checks)
 			}
