@@ -56,7 +56,8 @@ func (s *Socket) receive(uintptr) bool {
 		b.from[i], b.headers[i].Namelen = address{}, uint32(len(address{}))
 		b.headers[i].SetControllen(len(b.controls[i]))
 	}
-	// Close waits for this function, because it first closes the poller.
+	s.open.RLock()
+	defer s.open.RUnlock()
 	n, _, errno := unix.RawSyscall6(unix.SYS_RECVMMSG, uintptr(s.fd), uintptr(unsafe.Pointer(&b.headers)), batchSize, unix.MSG_DONTWAIT, 0, 0)
 	if errno == 0 {
 		r.batch, r.count, r.next, r.err = b, int(n), 0, nil
