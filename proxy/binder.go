@@ -80,6 +80,16 @@ type binder struct {
 // makes acceptors for addresses that are new or have another listener or protocol
 // than before. It does not change what is served.
 func (bd *binder) prepare(config Config, old *state) (map[bindKey]*binding, error) {
+	const tries = 20 // With port 0, the port that the kernel chooses for TCP may be taken for QUIC.
+	for try := 1; ; try++ {
+		next, err := bd.prepareOnce(config, old)
+		if failed, ok := errors.AsType[*BindError](err); !ok || failed.Address.Port() != 0 || try == tries {
+			return next, err
+		}
+	}
+}
+
+func (bd *binder) prepareOnce(config Config, old *state) (map[bindKey]*binding, error) {
 	next := make(map[bindKey]*binding)
 	var bound []*listener.Socket
 	fail := func(l Listener, failed bindKey, err error) error {

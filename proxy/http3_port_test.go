@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/pharos-lb/pharos/lab/freeport"
 	"github.com/pharos-lb/pharos/proxy/backend"
+	"github.com/pharos-lb/pharos/proxy/loop/looptest"
 	"github.com/pharos-lb/pharos/proxy/proxytest"
 )
 
@@ -72,6 +74,21 @@ func TestUDPAndHTTP3TakeTurnsOnOnePort(t *testing.T) {
 		if n := p.Status().Datagrams.Dropped - dropped; n > 0 {
 			t.Fatalf("the removed UDP listener has taken %d packets of QUIC", n)
 		}
+	}
+}
+
+func TestPortZeroIsFreeForTCPAndQUIC(t *testing.T) {
+	if !looptest.Isolated(t, "echo 40000 40399 >/proc/sys/net/ipv4/ip_local_port_range") {
+		return
+	}
+	for range 100 {
+		proxytest.UDP(t, "127.0.0.1:0", "")
+	}
+	config := oneHTTPS(t, func(http.ResponseWriter, *http.Request) {})
+	p := start(t, config)
+	for i := range 50 {
+		config.Listeners[0].Name = fmt.Sprint("front", i) // With port 0, another name gets another socket.
+		apply(t, p, config)
 	}
 }
 

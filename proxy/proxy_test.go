@@ -63,11 +63,7 @@ func startWith(t *testing.T, opts Options, config Config) *Proxy {
 		running.Delete(t)
 		proxytest.Eventually(t, "descriptors closed", func() bool { return descriptors(t) <= before })
 	})
-	err = p.Apply(t.Context(), filled(config))
-	for i := 0; i < 3 && errors.Is(err, syscall.EADDRINUSE); i++ { // The port that the kernel chose for TCP may be taken for UDP.
-		err = p.Apply(t.Context(), filled(config))
-	}
-	if err != nil {
+	if err := p.Apply(t.Context(), filled(config)); err != nil {
 		t.Fatal(err)
 	}
 	return p

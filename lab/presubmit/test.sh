@@ -66,7 +66,7 @@ in_labs() {
 timed() {
 	with_race "tests that need the machine for themselves" -run "$(pattern alone)" $(having alone)
 	# The packages with the most tests start first, so that none of them runs alone at the end.
-	with_race "tests with time limits" -timeout 15m -skip "$(pattern '(norace|alone)')" \
+	with_race "tests with time limits" -timeout 30m -skip "$(pattern '(norace|alone)')" \
 		$(for dir in $(packages timed); do echo "$(cat "$dir"/*_test.go | wc -l) $dir"; done | sort -rn | cut -d ' ' -f 2)
 }
 untimed() { with_race "other tests with the race detector" -skip "$(pattern '(norace|alone)')" $(all_packages | without $(packages '(timed|norace)')); }

@@ -10,7 +10,6 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -21,6 +20,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/frontend"
 	"github.com/pharos-lb/pharos/proxy/frontend/frontendtest"
 	"github.com/pharos-lb/pharos/proxy/listener"
+	"github.com/pharos-lb/pharos/proxy/loop/looptest"
 	"github.com/pharos-lb/pharos/proxy/policy/balance"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/proxytest"
@@ -399,6 +399,9 @@ func TestUDPMemoryOfAFlow(t *testing.T) {
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || limit.Cur < flows+1000 || testing.Short() {
 		t.Skipf("%d descriptors are allowed", limit.Cur)
 	}
+	if !looptest.Isolated(t, ":") { // The flows take a third of the ephemeral ports, which other tests need.
+		return
+	}
 	sink, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.MustParseAddrPort("127.0.0.1:0")))
 	if err != nil {
 		t.Fatal(err)
@@ -409,7 +412,6 @@ func TestUDPMemoryOfAFlow(t *testing.T) {
 	b.d.limit.Store(flows)
 	b.d.limitUntil.Store(math.MaxInt64)
 	var batch [16]int
-	debug.FreeOSMemory() // otherwise memory that other tests have freed could be used again unnoticed
 	before := resident(t)
 	for i := range flows {
 		// The clients have different addresses of 127/8, so that ports do not run out. They use the listener's port.
