@@ -99,20 +99,22 @@ func (p *peer) dial(from netip.Addr) {
 	enlarge(conn)
 	keepErrors(conn)
 	p.conn.Store(conn)
-	read := func(b []byte) []byte {
-		for {
-			n, err := conn.Read(b)
-			if errors.Is(err, net.ErrClosed) {
-				return nil
-			} else if p.check(conn, err) {
-				return b[:n]
-			} else if !errors.As(err, new(syscall.Errno)) {
-				// After an ICMP error on a socket that cannot send, Go's poller fails every read until the next event.
-				time.Sleep(Round / 10)
-			}
+	p.mesh.running.Go(func() { p.mesh.receive(p, func(b []byte) []byte { return p.read(conn, b) }, func([]byte) {}) })
+}
+
+// read waits for the node's next message. It returns nil once conn is closed.
+func (p *peer) read(conn *net.UDPConn, b []byte) []byte {
+	for {
+		n, err := conn.Read(b)
+		if errors.Is(err, net.ErrClosed) {
+			return nil
+		} else if p.check(conn, err) {
+			return b[:n]
+		} else if !errors.As(err, new(syscall.Errno)) {
+			// After an ICMP error on a socket that cannot send, Go's poller fails every read until the next event.
+			time.Sleep(Round / 10)
 		}
 	}
-	p.mesh.running.Go(func() { p.mesh.receive(p, read, func([]byte) {}) })
 }
 
 func (p *peer) close() {
