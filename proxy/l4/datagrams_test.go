@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -412,6 +413,7 @@ func TestUDPMemoryOfAFlow(t *testing.T) {
 	b.d.limit.Store(flows)
 	b.d.limitUntil.Store(math.MaxInt64)
 	var batch [16]int
+	debug.FreeOSMemory() // otherwise freed memory could be used again unnoticed
 	before := resident(t)
 	for i := range flows {
 		// The clients have different addresses of 127/8, so that ports do not run out. They use the listener's port.

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/proxy/loop/choice"
+	"github.com/pharos-lb/pharos/proxy/loop/looptest"
 	"github.com/pharos-lb/pharos/proxy/proxytest"
 )
 
@@ -25,6 +26,9 @@ func testMemoryOfAnIdleConnection(t *testing.T, kind choice.Kind) {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || limit.Cur < 5000 || testing.Short() {
 		t.Skipf("%d descriptors are allowed", limit.Cur)
+	}
+	if !looptest.Isolated(t, ":") { // The connections take most of the ephemeral ports, which other tests need.
+		return
 	}
 	connections := min(10000, int(limit.Cur-1000)/4)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -74,7 +78,7 @@ func testMemoryOfAnIdleConnection(t *testing.T, kind choice.Kind) {
 		}
 	}
 	connect()            // allocates what all connections share
-	debug.FreeOSMemory() // otherwise memory that other tests have freed could be used again unnoticed
+	debug.FreeOSMemory() // otherwise freed memory could be used again unnoticed
 	before := resident(t)
 	for range connections {
 		connect()
