@@ -47,7 +47,7 @@ func dialRaw3(t *testing.T, p *Proxy, from string, config *quic.Config) raw3 {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stop := time.AfterFunc(patience, func() { _ = c.CloseWithError(0, "the test has waited too long") })
+	stop := time.AfterFunc(bulkPatience, func() { _ = c.CloseWithError(0, "the test has waited too long") })
 	t.Cleanup(func() { _, _ = stop.Stop(), c.CloseWithError(0, "") })
 	return raw3{c, t}
 }

@@ -60,6 +60,7 @@ func TestMultiplexedLargeBodies(t *testing.T) {
 				_, _ = w.Write(bytes.Repeat([]byte("y"), 4096))
 			}
 		}), Weight: 1}))
+		c.Timeout = bulkPatience
 		body := bytes.Repeat([]byte("0123456789abcdef"), size/16)
 		res, err := c.Post("http://"+listening(p)+"/", "", bytes.NewReader(body))
 		if err != nil {

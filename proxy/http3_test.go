@@ -20,7 +20,7 @@ func TestHTTP3CarriesBodiesOfAnySize(t *testing.T) {
 	p := start(t, config)
 	transport := &http3.Transport{TLSClientConfig: trusting(config)}
 	defer transport.Close()
-	client := &http.Client{Transport: transport, Timeout: patience}
+	client := &http.Client{Transport: transport, Timeout: bulkPatience}
 	var all sync.WaitGroup
 	for _, size := range []int{0, 1, 1000, 16 << 10, 100_000, 3 << 20} {
 		sent := make([]byte, size)

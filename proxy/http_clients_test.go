@@ -34,6 +34,10 @@ func client2(t *testing.T) *http.Client {
 	return &http.Client{Transport: tr, Timeout: patience}
 }
 
+// bulkPatience limits a request that may carry megabytes. With the race detector on a busy machine, QUIC carries
+// only 1 MB a second, and HTTP/2 only 4.
+const bulkPatience = 6 * patience
+
 // overHTTP3 turns the only listener of a configuration into one for HTTP/3.
 func overHTTP3(t *testing.T, c Config) Config {
 	c.Listeners, c.Certificates = slices.Clone(c.Listeners), []tls.Certificate{selfSigned(t, "web", "web.example", year)}
@@ -60,7 +64,7 @@ func client3(t *testing.T, p *Proxy) *http.Client {
 		},
 	}
 	t.Cleanup(func() { _ = tr.Close() })
-	return &http.Client{Transport: alwaysSecure{tr}, Timeout: patience}
+	return &http.Client{Transport: alwaysSecure{tr}, Timeout: bulkPatience}
 }
 
 type alwaysSecure struct{ http.RoundTripper }
@@ -102,7 +106,7 @@ func eachProtocol(t *testing.T, config Config, f func(t *testing.T, c *http.Clie
 	t.Run("HTTP/3.0", func(t *testing.T) {
 		tr := &http3.Transport{TLSClientConfig: trusting(config)}
 		defer tr.Close()
-		f(t, &http.Client{Transport: tr, Timeout: patience})
+		f(t, &http.Client{Transport: tr, Timeout: bulkPatience})
 	})
 }
 
