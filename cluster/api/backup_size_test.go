@@ -24,6 +24,7 @@ func randomDocument() string {
 	return b.String()
 }
 
+//test:norace
 func TestABackupMayBeLargerThanOtherMessages(t *testing.T) {
 	const versions = 4
 	h := newTestCluster(t)
