@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/step"
@@ -162,6 +163,7 @@ func TestADownloadNeverMixesTwoVersionsOfAFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		conn := dial(t, listening(p))
+		_ = conn.SetDeadline(time.Now().Add(bulkPatience))
 		_, _ = io.WriteString(conn, "GET /"+name+" HTTP/1.1\r\nHost: x\r\n\r\n")
 		response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		f, failed := os.OpenFile(path, os.O_WRONLY|c.flag, 0)

@@ -28,6 +28,7 @@ func TestLongHeldBodiesArriveWhole(t *testing.T) {
 			config := pooled(func(p *backend.Config) { p.TLS, p.HTTP2 = &tls.ClientConfig{InsecureSkipVerify: true}, http2 }, one(address))
 			config.Listeners[0].HTTP.AddLength = true
 			p, c := run(t, config), client(t)
+			c.Timeout = bulkPatience
 			for length, announced := range map[int]int{3<<20 + 1: 3<<20 + 1, len(body): -1} {
 				res, err := c.Post("http://"+listening(p), "text/plain", io.NopCloser(bytes.NewReader(body[:length])))
 				if err != nil {
