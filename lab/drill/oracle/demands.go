@@ -119,7 +119,7 @@ func (d BeyondRouter) judge(j *judge, f span) (string, time.Duration, string, *R
 	if j.v.LongestGap > converged+d.Limit {
 		wrong = fmt.Sprintf("it was %v", round(j.v.LongestGap))
 	}
-	return fmt.Sprintf("the longest gap is at most %v beyond the router's convergence, which took %v once the fault was in place", d.Limit, round(converged)), f.from + converged, wrong, nil
+	return fmt.Sprintf("the longest gap is at most %v beyond the router's convergence, which took %v after the fault took effect", d.Limit, round(converged)), f.from + converged, wrong, nil
 }
 
 // LateWithin demands that no answered connection has waited longer than this time. It also reports how many have waited
