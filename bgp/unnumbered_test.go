@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/net/ipv6"
 
+	"github.com/pharos-lb/pharos/bgp/bfd"
 	"github.com/pharos-lb/pharos/bgp/discover"
 )
 
@@ -314,4 +315,14 @@ func TestAnExternalRouterMayNotHaveTheLocalASN(t *testing.T) {
 	reconcile(t, s, state(n))
 	r.acceptOnly().send(r.open)
 	awaitStatus(t, s, "one", "the refusal", says("the router reports AS 65000, but asn is external"))
+}
+
+func TestBFDIsDownWhileNoRouterIsFound(t *testing.T) {
+	s := startSpeaker(t)
+	n := discovered(1, discover.Target{Interface: "missing"})
+	n.BFD = &bfd.Config{Interval: time.Second, Multiplier: 3}
+	reconcile(t, s, state(n))
+	if st := awaitStatus(t, s, "tor1", "the missing interface", says("no interface missing")); st.BFD == nil || st.BFD.State != bfd.Down {
+		t.Errorf("BFD is %+v", st.BFD)
+	}
 }

@@ -60,6 +60,13 @@ func (s *Speaker) want(state State) error {
 	return s.rewatch()
 }
 
+// wantsBFD reports whether BFD is configured for a neighbor. It has a session only while its router is known.
+func (s *Speaker) wantsBFD(neighbor string) bool {
+	s.watchMu.Lock()
+	defer s.watchMu.Unlock()
+	return slices.ContainsFunc(s.wanted, func(p bfd.Peer) bool { return p.Name == neighbor })
+}
+
 // isLeaving reports whether BFD was turned off for a neighbor, but its BFD session is
 // kept for the router. Some routers end the BGP session when BFD ends, even if it is
 // ended on purpose (FRR 8.4 and BIRD 2.0, against RFC 5882 3.2; BIRD then waits for a

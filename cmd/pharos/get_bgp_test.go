@@ -29,7 +29,7 @@ func (c *control) Routing(_ context.Context, r *pharosv1.RoutingRequest) (*pharo
 		}},
 		{Node: "n2", Sessions: sessions()[1:], Announcements: []*pharosv1.Announcement{{
 			Vip: "web", Neighbor: "tor-b", Prefix: "198.51.100.1/32", NextHop: "10.0.9.2", LocalPreference: new(uint32),
-			Reasons: []*pharosv1.Reason{{Code: "session_down", Message: "the BGP session is active: connection refused", Since: dawn}},
+			Reasons: []*pharosv1.Reason{{Code: "session_down", Message: "the BGP session is down (active): connection refused", Since: dawn}},
 		}}},
 		{Node: "n4", Announcements: []*pharosv1.Announcement{
 			{Vip: "office", Prefix: "10.0.50.100/32", Interface: "eth1", Announced: true},

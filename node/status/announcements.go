@@ -78,7 +78,7 @@ func byPrefix(routes []bgp.Route) map[netip.Prefix]*bgp.Route {
 func (p *peering) see(s bgp.SessionStatus) {
 	p.session, p.down = s, nil
 	if !s.Established {
-		message := fmt.Sprintf("the BGP session is %s", s.State)
+		message := fmt.Sprintf("the BGP session is down (%s)", s.State)
 		if s.LastError != "" {
 			message += ": " + s.LastError
 		}

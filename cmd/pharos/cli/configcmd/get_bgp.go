@@ -68,20 +68,9 @@ func (v neighborsView) table(w io.Writer) {
 			}
 			local := cmp.Or(n.LocalASN, v.settings.Node(name).ASN)
 			s, columns := v.session(n.Name, name, local)
-			cli.Row(w, append([]any{n.Name, cmp.Or(s.Address, n.Where()), asnText(cmp.Or(s.ASN, n.ASN)), asnText(local), name}, columns...)...)
+			cli.Row(w, append([]any{n.Name, cmp.Or(s.Address, n.Where()), views.ASNText(cmp.Or(s.ASN, n.ASN)), views.ASNText(local), name}, columns...)...)
 		}
 	}
-}
-
-// asnText returns an ASN as in a document.
-func asnText(asn uint32) string {
-	switch asn {
-	case 0:
-		return ""
-	case config.ExternalASN:
-		return "external"
-	}
-	return fmt.Sprint(asn)
 }
 
 // session returns the session of a node with a neighbor, if it has one, and the columns for it.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
+	"github.com/pharos-lb/pharos/cmd/pharos/cli/views"
 )
 
 // configTable prints the objects of one kind. If kind is empty, it prints those of all kinds.
@@ -93,14 +94,14 @@ func vipTable(w io.Writer, cfg config.Config) {
 func neighborTable(w io.Writer, config config.Config) {
 	cli.Row(w, "NEIGHBOR", "ADDRESS", "ASN", "LOCAL ASN", "NODES")
 	for _, n := range config.Neighbors {
-		cli.Row(w, n.Name, n.Where(), asnText(n.ASN), asnText(n.LocalASN), cmp.Or(cli.List(n.Nodes), "all"))
+		cli.Row(w, n.Name, n.Where(), views.ASNText(n.ASN), views.ASNText(n.LocalASN), cmp.Or(cli.List(n.Nodes), "all"))
 	}
 }
 
 func nodeTable(w io.Writer, cfg config.Config) {
 	cli.Row(w, "NODE", "ZONE", "WEIGHT", "ASN")
 	for _, n := range cfg.Nodes {
-		cli.Row(w, n.Name, n.Zone, n.EffectiveWeight(), asnText(n.ASN))
+		cli.Row(w, n.Name, n.Zone, n.EffectiveWeight(), views.ASNText(n.ASN))
 	}
 }
 

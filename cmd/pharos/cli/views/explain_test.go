@@ -55,7 +55,7 @@ func TestExplainGoesByWhatRoutersWereTold(t *testing.T) {
 		return route(neighbor, web6, announce.ReasonNoNextHop, "this node has no address of the same family")
 	}
 	down := func(neighbor, address string) *pharosv1.Announcement {
-		return route(neighbor, address, announce.ReasonSessionDown, "the BGP session is active")
+		return route(neighbor, address, announce.ReasonSessionDown, "the BGP session is down (active)")
 	}
 	var views []Explanation
 	for _, n := range []struct {
@@ -84,10 +84,10 @@ func TestExplainGoesByWhatRoutersWereTold(t *testing.T) {
 	ExplainTable(&out, "web", views, time.Now())
 	const want = `n1: announces 198.51.100.1
     announced to tor1
-    198.51.100.1 not announced to all neighbors: session_down: to tor2: the BGP session is active
+    198.51.100.1 not announced to all neighbors: session_down: to tor2: the BGP session is down (active)
     2001:db8::1 not announced: no_next_hop: to tor1: this node has no address of the same family
 n2: does not announce the VIP
-    session_down: to tor1: the BGP session is active
+    session_down: to tor1: the BGP session is down (active)
     no_next_hop: to tor1: this node has no address of the same family
 n3: does not announce the VIP
     no BGP neighbor has received it

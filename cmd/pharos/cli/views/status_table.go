@@ -143,8 +143,19 @@ func Ranked(announced, rank string) string {
 func sessionTable(w io.Writer, sessions []Session) {
 	cli.Row(w, "NEIGHBOR", "ADDRESS", "ASN", "STATE", "BFD", "SINCE", "FLAPS", "LAST ERROR")
 	for _, s := range sessions {
-		cli.Row(w, s.Neighbor, s.Address, s.ASN, s.State, s.BFDState(), cli.Time(s.Since), s.Flaps, s.Trouble())
+		cli.Row(w, s.Neighbor, s.Address, ASNText(s.ASN), s.State, s.BFDState(), cli.Time(s.Since), s.Flaps, s.Trouble())
 	}
+}
+
+// ASNText returns an ASN as in a document, or nothing if it is not known.
+func ASNText(asn uint32) string {
+	switch asn {
+	case 0:
+		return ""
+	case config.ExternalASN:
+		return "external"
+	}
+	return fmt.Sprint(asn)
 }
 
 // firstReason returns the first reason why a VIP is not announced, and the number of further
@@ -154,6 +165,7 @@ func firstReason(v VIP) string {
 		for _, a := range v.AddressStatus {
 			v.Reasons = append(v.Reasons, a.Reasons...)
 		}
+		v.Reasons = distinct(v.Reasons)
 	}
 	if v.RankReason != nil && v.Announcing {
 		v.Reasons = append([]Reason{*v.RankReason}, v.Reasons...)
