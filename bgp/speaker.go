@@ -165,7 +165,7 @@ func (s *Speaker) Status() []SessionStatus {
 		if st, ok := s.bfd.Status(all[i].Neighbor); ok {
 			all[i].BFD = new(st) // taking the address of st would allocate even for sessions without BFD
 		} else if !all[i].Established && s.wantsBFD(all[i].Neighbor) {
-			all[i].BFD = &bfd.Status{State: bfd.Down, Since: all[i].Since, Reason: "this neighbor has no router yet"}
+			all[i].BFD = &bfd.Status{State: bfd.Down, RemoteState: bfd.Down, Since: all[i].Since, Reason: "this neighbor has no router yet"}
 		}
 	}
 	divide(all, spoken)

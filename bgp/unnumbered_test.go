@@ -322,7 +322,7 @@ func TestBFDIsDownWhileNoRouterIsFound(t *testing.T) {
 	n := discovered(1, discover.Target{Interface: "missing"})
 	n.BFD = &bfd.Config{Interval: time.Second, Multiplier: 3}
 	reconcile(t, s, state(n))
-	if st := awaitStatus(t, s, "tor1", "the missing interface", says("no interface missing")); st.BFD == nil || st.BFD.State != bfd.Down {
+	if st := awaitStatus(t, s, "tor1", "the missing interface", says("no interface missing")); st.BFD == nil || st.BFD.State != bfd.Down || st.BFD.RemoteState != bfd.Down {
 		t.Errorf("BFD is %+v", st.BFD)
 	}
 }

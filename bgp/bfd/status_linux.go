@@ -65,7 +65,7 @@ func (l *loop) reason(s *session, st Status) string {
 	case st.Diag == DiagNeighborDown:
 		return "the router reports that the session is down: " + st.RemoteDiag.String()
 	case s.held():
-		return "the session begins a second after that of BGP is established"
+		return "the session begins a second after the BGP session is established"
 	case st.Detection == 0 && other != nil:
 		return other.Error()
 	case st.Detection == 0:
