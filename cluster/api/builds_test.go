@@ -1,6 +1,7 @@
 package api
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
@@ -9,11 +10,35 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/peers"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/compat"
 	"github.com/pharos-lb/pharos/cluster/config/vocab"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
-const upgradeFirst = "upgrade to 9305f0b6 first"
+const upgradeFirst = "upgrade to " + compat.PreviousRelease + " first"
+
+// olderBuild returns the vocabulary of a build that may share the cluster, but supports no record of certificates,
+// no sealed credentials and no keys for "secrets seal".
+func olderBuild() vocab.Vocabulary {
+	v := maps.Clone(fsm.Previous())
+	maps.DeleteFunc(v, func(path string, _ vocab.Term) bool {
+		return path == "credentials" || strings.Contains(path, ".enroll") || strings.HasPrefix(path, "state.trust")
+	})
+	v["command.put_keys.kind"] = `text words:"ticket cookie acme"`
+	return v
+}
+
+// runsOlder makes a member's heartbeats name olderBuild. If the member were asked about that fingerprint, it would
+// answer for this build, so all members learn the vocabulary first, from the registration of a node that never joins.
+func (h *testCluster) runsOlder(t *testing.T, name string) {
+	t.Helper()
+	for _, m := range h.members {
+		if err := m.server.builds.Register("absent", olderBuild().Lines()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	h.runs(name, olderBuild().Fingerprint())
+}
 
 // A joining node sends what it can read, and is refused if that is not enough.
 func TestWhoCannotReadTheLogMayNotJoin(t *testing.T) {
@@ -25,7 +50,7 @@ func TestWhoCannotReadTheLogMayNotJoin(t *testing.T) {
 	if err := n1.MayJoin(t.Context(), "n2", lacks); err != nil {
 		t.Errorf("a node of this build is refused: %v", err)
 	}
-	older := &pharosv1.RegisterRequest{Name: "n2", ControlAddress: h.members["n2"].address, Reads: fsm.Previous().Lines()}
+	older := &pharosv1.RegisterRequest{Name: "n2", ControlAddress: h.members["n2"].address, Reads: olderBuild().Lines()}
 	if _, err := h.peer(t, "n2", "n1").Register(t.Context(), older); err != nil {
 		t.Fatal(err) // it has its vote
 	}

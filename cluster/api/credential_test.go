@@ -123,15 +123,14 @@ func TestViewCannotGuessACredential(t *testing.T) {
 
 func TestCredentialsAreSealedOnceTheLastMemberIsUpgraded(t *testing.T) {
 	h := newTestCluster(t, "n2")
-	older := fsm.Previous()
-	h.runs("n2", older.Fingerprint())
+	h.runsOlder(t, "n2")
 
 	admin, view := h.operator(t, "n1"), h.operatorAs(t, "view", "n1")
 	secrets := []string{newCredential(), newCredential()}
 	for _, secret := range secrets {
 		mustApply(t, admin, apply(withCredential(secret)))
 	}
-	if lacks, err := fsm.LacksState(older, h.replicated()); err != nil || len(lacks) > 0 {
+	if lacks, err := fsm.LacksState(olderBuild(), h.replicated()); err != nil || len(lacks) > 0 {
 		t.Fatalf("the older member cannot read %v, %v", lacks, err)
 	}
 	seen, _ := view.Document(t.Context())

@@ -88,30 +88,6 @@ func TestWhoChangedWhatIsKept(t *testing.T) {
 	failed(t, err, codes.InvalidArgument, "1001 characters")
 }
 
-// Between "pharos join" and the first start of the node, nobody knows what its build can read. It asks for
-// the log when it registers, and is refused then if it cannot read that.
-func TestANodeThatWasNeverStartedHoldsUpNoChange(t *testing.T) {
-	h := newTestCluster(t, "n2")
-	client := h.client(t, "n1", "n2")
-	mustApply(t, client, apply(document))
-	seat := fakeCluster{h.fakeRaft, "n1"}
-	if _, err := seat.Submit(t.Context(), fsm.Command{PutMember: &fsm.PutMember{Name: "n3", Address: "127.0.0.1:1"}}); err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range []string{"n1", "n2"} {
-		state, _ := h.watch()
-		if err := h.members[name].server.CanRead(t.Context(), state, fsm.Command{Enroll: &fsm.Enroll{}}); err != nil {
-			t.Errorf("on %s: %v", name, err)
-		}
-	}
-	// A voter that was never heard has the log already.
-	_ = seat.AddVoter(t.Context(), "n3", "127.0.0.1:1")
-	state, _ := h.watch()
-	if err := h.members["n1"].server.CanRead(t.Context(), state, fsm.Command{Enroll: &fsm.Enroll{}}); err == nil || !strings.Contains(err.Error(), "n3") {
-		t.Errorf("with a voter that counts as the previous release: %v", err)
-	}
-}
-
 func TestTheHistoryKeepsToItsLimits(t *testing.T) {
 	h := newTestCluster(t)
 	client := h.client(t, "n1", "n1")

@@ -88,15 +88,15 @@ func TestASealedValueIsOnlyForItsOwner(t *testing.T) {
 	failed(t, err, codes.NotFound, "has no grant")
 }
 
-func TestAMemberOfThePreviousReleaseRefusesSealingButNoRotation(t *testing.T) {
+func TestAnOlderMemberRefusesSealingButNoRotation(t *testing.T) {
 	h := newTestCluster(t, "n2")
 	admin := h.client(t, "n1", "n1")
-	// That release has this opener, and must not take the value for a password in clear text.
+	// That build has this opener, and must not take the value for a password in clear text.
 	sealed := h.members["n1"].identity.SealForGit(fsm.State{}, "", newCredential())
 	if _, err := h.members["n1"].identity.OpenSecret(credential.Purpose, sealed); err == nil || !(credential.Credential{Text: sealed}).Sealed() {
 		t.Errorf("%s does not look like a secret of another cluster", sealed)
 	}
-	h.runs("n2", fsm.Previous().Fingerprint())
+	h.runsOlder(t, "n2")
 	_, err := h.client(t, "n2", "n1").Rotate(t.Context(), &pharosv1.RotateRequest{Secret: string(fsm.ClusterKey)})
 	for err == nil && h.replicated().Rotation != nil {
 		err = h.members["n1"].server.RunStep(t.Context(), h.members["n1"].identity.Rotate)

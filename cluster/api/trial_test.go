@@ -201,7 +201,7 @@ func TestTrialsThatAreRefused(t *testing.T) {
 	elsewhere.Node = "n2"
 	refused("a drained node", elsewhere, "n2 cannot be the canary: it is drained")
 	h.gossip.set(peers.Member{Name: "n2", Control: h.members["n2"].address, Alive: true, Ready: true})
-	refused("a member that is too old", try(weighted(5), time.Hour), "upgrade to 9305f0b6 first")
+	refused("a member that is too old", try(weighted(5), time.Hour), upgradeFirst)
 	if state, _ := h.watch(); state.Trial != nil || state.Revision != 1 {
 		t.Errorf("something has changed: %+v", state.Trial)
 	}

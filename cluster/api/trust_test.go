@@ -156,12 +156,12 @@ func TestARemovalDuringAnUpgradeIsFinishedAfterIt(t *testing.T) {
 		}
 		return h.replicated()
 	}
-	h.runs("n2", fsm.Previous().Fingerprint())
+	h.runsOlder(t, "n2")
 	answer, err := h.client(t, "n1", "n1").RemoveMember(t.Context(), &pharosv1.RemoveMemberRequest{Name: "n3"})
 	if err != nil || !strings.Contains(answer.GetPending(), "upgrade all members") {
 		t.Fatalf("%v, %v", answer, err)
 	}
-	if lacks, err := fsm.LacksState(fsm.Previous(), finish(t.Context())); err != nil || len(lacks) > 0 {
+	if lacks, err := fsm.LacksState(olderBuild(), finish(t.Context())); err != nil || len(lacks) > 0 {
 		t.Fatalf("the older build cannot read %v: %v", lacks, err)
 	}
 	h.reach("n3", 2)
@@ -176,7 +176,7 @@ func TestARemovalDuringAnUpgradeIsFinishedAfterIt(t *testing.T) {
 
 func TestTheLastOlderMemberCanBeRemovedWhole(t *testing.T) {
 	h := newTestCluster(t, "n2", "n3")
-	h.runs("n3", fsm.Previous().Fingerprint())
+	h.runsOlder(t, "n3")
 	h.remove(t, "n3")
 	if state, _ := h.watch(); state.Trust == nil {
 		t.Error("there is no record")

@@ -21,8 +21,8 @@ import (
 	"github.com/pharos-lb/pharos/lab/testkit/crash"
 )
 
-// newKey is a term of this build that the previous release lacks.
-const newKey = "command.enroll"
+// newKey stands for a term of this build that the previous release lacks.
+const newKey = "command.new"
 
 // vocabularyWithout returns the vocabulary of a build that does not support one key.
 func vocabularyWithout(path string) vocab.Vocabulary {
@@ -34,7 +34,7 @@ func vocabularyWithout(path string) vocab.Vocabulary {
 // between returns the vocabulary of a build that sends a fingerprint, but is older than the previous release.
 func between() vocab.Vocabulary {
 	v := maps.Clone(fsm.Previous())
-	v["state"] = `keys format:"8"`
+	v["state"] = `keys format:"9"`
 	return v
 }
 
@@ -88,7 +88,6 @@ func TestMembersCountWithTheBuildThatTheyRanLast(t *testing.T) {
 	}{
 		{"it runs this build", nil, runs(OwnBuild()), newKey, nil, 0},
 		{"it runs the previous release", nil, runs(previousBuild()), key, nil, 0},
-		{"the previous release lacks the key", nil, runs(previousBuild()), newKey, []string{"n2 runs an older build", newKey}, 0},
 		{"it was never heard, so it counts as the previous release", nil, nil, key, nil, 0},
 		{"it was never heard, and the previous release lacks the key", nil, nil, newKey, []string{"n2 is down", newKey}, 0},
 		{"it runs a build without the key", nil, runs(older.Fingerprint()), key, []string{"n2 runs an older build", key, "upgrade n2", "nothing was changed"}, 1},
@@ -124,7 +123,22 @@ func TestMembersCountWithTheBuildThatTheyRanLast(t *testing.T) {
 	}
 }
 
-const upgradeFirst = "upgrade to 9305f0b6 first"
+// Between "pharos join" and the first start of a node, nobody knows what its build can read. The node asks for the log
+// when it registers, and is refused then if it cannot read that. A voter that was never heard has the log already.
+func TestANodeThatWasNeverStartedHoldsUpNoChange(t *testing.T) {
+	n := new(fakeCluster)
+	b := n.builds(t.TempDir())
+	if got := b.readers(fsm.New()); !slices.Equal(got, []string{"n1", "n2"}) {
+		t.Errorf("before n3 has started, %v must read a change", got)
+	}
+	n.live = []Heartbeat{{Name: "n3", Alive: true, Build: previousBuild()}}
+	b.refresh(t.Context())
+	if got := b.readers(fsm.New()); !slices.Equal(got, []string{"n1", "n2", "n3"}) {
+		t.Errorf("after n3 has started, %v must read a change", got)
+	}
+}
+
+const upgradeFirst = "upgrade to " + PreviousRelease + " first"
 
 func TestOnlyAVoterOlderThanThePreviousReleaseBlocksChanges(t *testing.T) {
 	old, down := Heartbeat{Name: "n2", Alive: true}, Heartbeat{Name: "n2"}

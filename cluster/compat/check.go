@@ -47,12 +47,12 @@ func (b *Builds) CheckForLeader(ctx context.Context, c fsm.Command) error {
 	return b.CanRead(ctx, state, c)
 }
 
-// ReadsTrust reports whether all members can read a record of certificates, which the previous release cannot.
+// ReadsTrust reports whether all members can read a record of certificates.
 func (b *Builds) ReadsTrust(ctx context.Context) bool {
 	return b.CanRead(ctx, b.cfg.Cluster.State(), fsm.Command{Enroll: &fsm.Enroll{}}) == nil
 }
 
-// OpensCredentials reports whether all members open sealed credentials. The previous release would send them to
+// OpensCredentials reports whether all members open sealed credentials. An older build would send them to
 // servers as they are.
 func (b *Builds) OpensCredentials(ctx context.Context) bool {
 	b.refresh(ctx)

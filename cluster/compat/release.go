@@ -14,7 +14,7 @@ import (
 )
 
 // PreviousRelease is the oldest release that may share a cluster with this build. fsm.Previous is what it can read.
-const PreviousRelease = "9305f0b6"
+const PreviousRelease = "01cd5b9a"
 
 var (
 	ownBuild      = sync.OnceValue(func() uint64 { return fsm.Understood().Fingerprint() })

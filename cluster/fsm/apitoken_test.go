@@ -87,10 +87,6 @@ func TestATokenWithAnOwnerLivesOnlyAsLongAsItsGrant(t *testing.T) {
 		t.Errorf("without a grant: %v", result.Err())
 	}
 	s, _ := New().Apply(grants(config.Owner{Name: "shop"}))
-	// The previous release would take it for a token without limits.
-	if lacks, err := Lacks(Previous(), s, scoped); err != nil || len(lacks) == 0 {
-		t.Errorf("the previous release lacks %v, %v", lacks, err)
-	}
 	for _, step := range []struct {
 		command Command
 		revoked bool

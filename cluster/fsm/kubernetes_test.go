@@ -89,16 +89,6 @@ func TestTheStateKeepsOnlyWhatAConfigurationOrATrialUses(t *testing.T) {
 	}
 }
 
-func TestThePreviousReleaseGetsNothingOfKubernetes(t *testing.T) {
-	for name, c := range map[string]Command{
-		"a cluster": changeBy(New(), config.Platform, drawingFrom("prod")), "a trial": trialBy(New(), config.Platform, drawingFrom("prod"), time.Hour), "endpoints": foundIn("prod"),
-	} {
-		if lacks, err := Lacks(Previous(), New(), c); err != nil || len(lacks) == 0 {
-			t.Errorf("%s: it lacks %v, %v", name, lacks, err)
-		}
-	}
-}
-
 // Never write testdata/kubernetes again: later releases must read it.
 func TestASnapshotWithKubernetes(t *testing.T) {
 	s := following(t, "prod", "next")

@@ -27,14 +27,3 @@ func TestPhasesOfASiteDrain(t *testing.T) {
 		}
 	}
 }
-
-func TestThePreviousReleaseCannotReadASiteDrain(t *testing.T) {
-	c := Command{DrainSite: &SiteDrain{Phase: SiteFinishing}}
-	if lacks, err := Lacks(Previous(), New(), c); err != nil || len(lacks) == 0 {
-		t.Errorf("the command: lacks %q, error %v", lacks, err)
-	}
-	drained, _ := New().Apply(c)
-	if lacks, err := LacksState(Previous(), drained); err != nil || len(lacks) == 0 {
-		t.Errorf("the state: lacks %q, error %v", lacks, err)
-	}
-}

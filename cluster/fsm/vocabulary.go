@@ -35,7 +35,7 @@ var Understood = sync.OnceValue(func() vocab.Vocabulary {
 	return v
 })
 
-//go:embed 9305f0b6.txt
+//go:embed 01cd5b9a.txt
 var previous string
 
 // Previous returns what the previous release can read.

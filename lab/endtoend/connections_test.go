@@ -19,11 +19,7 @@ type listed struct {
 		Kernel                                          bool
 		OldProcess                                      bool `json:"old_process"`
 	}
-	Total    int
-	Unlisted []struct {
-		Reason string
-		Count  int
-	}
+	Total   int
 	Unasked []struct{ Node, Reason string }
 }
 
@@ -55,7 +51,7 @@ func (l listed) kinds(t *testing.T, clients ...net.Conn) string {
 	return strings.Join(slices.Compact(all), "; ")
 }
 
-// TestListingConnections: a connection is listed or counted wherever it is, from a cluster of the previous release on.
+// TestListingConnections: a connection is listed wherever it is, from a cluster of the previous release on.
 func TestListingConnections(t *testing.T) {
 	var previous string
 	building(t, func() { previous = buildPrevious(t) })
@@ -64,22 +60,10 @@ func TestListingConnections(t *testing.T) {
 	s.awaitNextHops(hop1, hop2, hop3)
 	held := s.hold(12)
 	s.upgradeTo(s.binary, "n1")
-	if l := s.connections(); len(l.Unasked) != 2 || !strings.Contains(l.Unasked[0].Reason, "earlier release") {
-		t.Errorf("with two nodes of the previous release: %+v", l)
+	if l := s.connections(); len(l.Unasked) != 0 || l.Total != len(held) {
+		t.Errorf("with two nodes of the previous release, and %d connections: %+v", len(held), l)
 	}
 	s.upgradeTo(s.binary, "n2", "n3")
-	l, counted := s.connections(), 0
-	for _, u := range l.Unlisted {
-		if u.Reason == "old_process" {
-			counted += u.Count
-		}
-	}
-	if l.Total != 0 || counted != len(held) {
-		t.Errorf("processes of the previous release have %d connections: %+v", len(held), l)
-	}
-
-	held = s.hold(12)
-	s.upgradeTo(s.binary, "n1", "n2", "n3")
 	s.echoDatagrams("b1", "10.0.21.2:8081")
 	s.apply(s.write("more.yaml", strings.TrimSpace(s.must("n1", "cat", s.clusterYAML("protocol: tcp, pool: echo}", `protocol: tcp, pool: echo}
   - {name: fast, vip: web, port: 82, protocol: tcp, pool: both, dataplane: kernel}

@@ -26,7 +26,6 @@ func TestARollingUpgrade(t *testing.T) {
 	s := rolling{testbed: bringUpOf(t, "rolling", topo.DefaultName, previous), runs: map[string]string{"n1": previous, "n2": previous, "n3": previous}}
 
 	s.upgradeTo(s.binary, "n2")
-	newReader(s.testbed, nil).sees("n2", s.binary+" logs", "n1 is not included", "an earlier release")
 	s.awaitSteering("n1", "n2", "n3")
 	s.steersTo("n1", hop1)
 	s.steersTo("n2", hop2)

@@ -17,7 +17,7 @@ import (
 
 // previousRelease is the commit whose nodes those of this build must work with, during
 // a rolling upgrade. With each release it becomes that of the release.
-const previousRelease = "9305f0b6"
+const previousRelease = "01cd5b9a"
 
 // buildPrevious builds the previous release from the repository's own history.
 func buildPrevious(t *testing.T) (binary string) {
