@@ -9,14 +9,18 @@ export GO ?= go
 LAB ?= anycast
 PACKAGE_DIR ?= $(CURDIR)/bin/packages
 CHECKS ?= check test test-package-systems
+NFPM ?= bin/nfpm
 
 # Go compiles each package once for each set of flags, so all builds share these. Only bin/pharos uses the CPU profile.
 PLAIN := CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath -pgo=off'
 GOFUMPT     := $(GO) run mvdan.cc/gofumpt@v0.12.0
 STATICCHECK := $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
-NFPM        := $(GO) run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
 SOURCES := cmd node bgp vip proxy cluster lab
 TEST := lab/presubmit/test.sh
+# Tests download nothing, so all that they need is a prerequisite of their target.
+GO_TEST_DEPS   := deps-go bin/gotestsum
+RACE_TEST_DEPS := deps-lab deps-test deps-failover deps-bench $(GO_TEST_DEPS) bin/tofu
+LAB_TEST_DEPS  := bin/nfpm bin/router-trixie bin/peers bin/curl bin/kubernetes $(if $(filter test-kernels,$(MEANWHILE)),deps-kernels)
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -39,19 +43,19 @@ images: deps-lab build ## the lab's container images; FRR_IMAGE=quay.io/frroutin
 	@lab/images/build.sh node bin/pharos
 	@lab/images/build.sh router $(FRR_IMAGE)
 
-unit: ## the quick tests, which need neither root nor other programs
+unit: $(GO_TEST_DEPS) ## the quick tests, which need neither root nor other programs
 	@$(TEST) unit
-test: deps-lab deps-test deps-failover deps-bench build build-bench ## all tests: with the race detector, and labs with the real FRR
+test: $(RACE_TEST_DEPS) $(LAB_TEST_DEPS) build build-bench ## all tests: with the race detector, and labs with the real FRR
 	@$(TEST) all $(MEANWHILE)
-test-race: ## the tests with the race detector; PAUSE=300 or STALL=300 delays processes or threads at random
+test-race: $(RACE_TEST_DEPS) ## the tests with the race detector; PAUSE=300 or STALL=300 delays processes or threads at random
 	@$(TEST) race
-test-drills: deps-lab deps-test build ## each drill alone, and those that matter most REPEAT=5 times
+test-drills: deps-lab deps-test $(GO_TEST_DEPS) build ## each drill alone, and those that matter most REPEAT=5 times
 	@$(TEST) drills
 test-under-load: ## all tests RUNS=10 times, while other work takes the CPUs for BUSY=10 percent of the time
 	@lab/presubmit/underload.sh '$(or $(RUNS),10)' '$(or $(BUSY),10)' '$(MAKE) --no-print-directory test'
-test-kernels: deps-kernels ## the packet tests on the kernels of Debian 12, in virtual machines without KVM
-	@lab/kernels/test.sh bin/kernels
-test-package-systems: deps-lab deps-test build bin/debian-bookworm bin/debian-trixie ## the package on Debian 12 and 13, built twice
+test-kernels: deps-kernels deps-go ## the packet tests on the kernels of Debian 12, in virtual machines without KVM
+	@GOPROXY=off lab/kernels/test.sh bin/kernels
+test-package-systems: deps-lab deps-test $(GO_TEST_DEPS) bin/nfpm build bin/debian-bookworm bin/debian-trixie ## the package on Debian 12 and 13, built twice
 	@$(TEST) packages
 
 check: lint ## format, vet, lint, and drift of generated files
@@ -81,14 +85,18 @@ bench-million: deps-bench build build-bench ## one node holds COUNT idle connect
 profile: deps-lab deps-bench build-bench ## record the CPU profile that the compiler optimizes the binary for
 	@$(PLAIN) lab/bench/profile.sh
 
-package: ## deb, rpm and container images for amd64 and arm64, with checksums and SBOMs, in bin/packages
-	@NFPM="$(NFPM)" cmd/pharos/packaging/package.sh $(PACKAGE_DIR)
+package: $(NFPM) ## deb, rpm and container images for amd64 and arm64, with checksums and SBOMs, in bin/packages
+	@NFPM="$(abspath $(NFPM))" cmd/pharos/packaging/package.sh $(PACKAGE_DIR)
 release: ## check, build and package VERSION=v1.2.3, write its notes, and tag it here
 	@CHECKS="$(CHECKS)" cmd/pharos/packaging/release.sh "$(VERSION)" $(PACKAGE_DIR)
 
-# What the targets above need: Debian's packages, OpenTofu, Kubernetes, and the root file systems of other Debian releases.
+# What the targets above need: Debian's packages, Go's modules, tools, OpenTofu, Kubernetes, and other Debian releases.
 deps-%:
 	@lab/deps.sh $*
+bin/gotestsum: Makefile
+	$(PLAIN) GOBIN=$(CURDIR)/bin $(GO) install gotest.tools/gotestsum@v1.13.0
+bin/nfpm: Makefile
+	$(PLAIN) GOBIN=$(CURDIR)/bin $(GO) install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
 bin/tofu:
 	@lab/deps.sh tofu
 bin/kubernetes:

@@ -18,7 +18,7 @@ install() {
 
 case $1 in
 lab)
-	have /usr/lib/frr/bgpd ip nft || install frr iproute2 nftables
+	have /usr/lib/frr/bgpd ip nft mount sysctl || install frr iproute2 nftables mount procps
 	;;
 bench)
 	have haproxy nginx wrk h2load mmdebstrap && installed php-fpm libnginx-mod-http-modsecurity modsecurity-crs ||
@@ -30,6 +30,18 @@ failover)
 	;;
 kernels)
 	have qemu-system-x86_64 cpio ip xz busybox || install qemu-system-x86 busybox-static cpio iproute2 xz-utils
+	lab/kernels/fetch.sh bin/kernels
+	;;
+go) # Tests build programs themselves: pebble, which is a tool in go.mod, and the previous release.
+	"${GO:=go}" mod download
+	"$GO" list -m all >/dev/null # The SBOM asks for this list, which also has modules that no package imports.
+	previous=$(sed -n 's/^const previousRelease = "\(.*\)"$/\1/p' lab/endtoend/release_test.go)
+	if git cat-file -e "${previous:?}" 2>/dev/null; then # A shallow clone lacks that commit.
+		work=$(mktemp -d)
+		trap 'rm -rf "$work"' EXIT
+		git archive "$previous" go.mod go.sum | tar -x -C "$work"
+		"$GO" -C "$work" mod download
+	fi
 	;;
 generate) # Generated files depend on the versions of their compilers, so these are Debian 12's.
 	packages=(protobuf-compiler libprotobuf-dev clang-14 llvm-14 libbpf-dev libc6-dev)

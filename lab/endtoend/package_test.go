@@ -31,28 +31,25 @@ const (
 // busy, so it is done before the lab is up.
 func makePackages(t *testing.T, binary string) (dir string) {
 	t.Helper()
-	makefile, err := os.ReadFile("../../Makefile")
-	if err != nil {
-		t.Fatal(err)
+	nfpm := filepath.Join(repository(t), "bin", "nfpm")
+	if _, err := os.Stat(nfpm); err != nil {
+		t.Fatalf(`%v: run "make bin/nfpm"`, err)
 	}
-	_, nfpm, _ := strings.Cut(string(makefile), "\nNFPM ")
-	nfpm, _, _ = strings.Cut(nfpm, "\n")
-	_, nfpm, _ = strings.Cut(nfpm, "$(GO) ") // the rest names the version
 	dir = t.TempDir()
 	broken := (&testbed{t: t}).write("pharos", "#!/bin/sh\nexit 3\n")
 	var formats errgroup.Group
 	for _, format := range []string{"deb", "rpm"} {
 		formats.Go(func() error {
 			cmd := exec.Command("../../cmd/pharos/packaging/package.sh", dir, format, runtime.GOARCH, firstVersion+"="+binary, nextVersion+"="+binary, brokenVersion+"="+broken)
-			cmd.Env = append(os.Environ(), "NFPM=go "+nfpm, "PHAROS="+binary, "SOURCE_DATE_EPOCH=1700000000")
+			cmd.Env = append(os.Environ(), "NFPM="+nfpm, "PHAROS="+binary, "SOURCE_DATE_EPOCH=1700000000")
 			if out, err := cmd.CombinedOutput(); err != nil {
 				return fmt.Errorf("%s: %w\n%s", format, err, out)
 			}
 			return nil
 		})
 	}
-	if err := formats.Wait(); err != nil || nfpm == "" {
-		t.Fatalf("make the packages, by %q: %v", nfpm, err)
+	if err := formats.Wait(); err != nil {
+		t.Fatalf("make the packages: %v", err)
 	}
 	return dir
 }

@@ -2,11 +2,10 @@
 # test.sh DIR: runs the tests of what asks most of the kernel on the kernels that Debian 12 has,
 # its own and the one of its backports, each in a virtual machine that needs no KVM. A kernel may
 # take a program and refuse what it does, and the one of this machine is as a rule another one.
-# What it makes stays in DIR: the kernels, and what the machines have said (NAME.log).
+# fetch.sh has put the kernels into DIR, which also keeps the output of the machines (NAME.log).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 dir=$(realpath -m "${1:?usage: test.sh DIR}")
-[ "$(uname -m)" = x86_64 ] || { echo "the kernel tests require an x86-64 machine" >&2; exit 1; }
 
 # Package, and which of its tests. Those that make a network, or load a program anew each time, are few:
 # emulation is slow.
@@ -17,26 +16,6 @@ tests='
 ./proxy/loop/uring TestEngine/loop/under_load
 ./bgp/bfd KernelGoesOn
 '
-
-# fetch NAME SUITE: the newest kernel of a suite, unpacked in DIR/NAME. It asks for lists of its
-# own, so that this machine's packages stay as they are.
-fetch() {
-	local apt=$dir/apt-$1 site package
-	site=$(apt-get indextargets --format '$(SITE)' 'Created-By: Packages' | grep -m 1 '/debian/*$')
-	mkdir -p "$apt/lists/partial" "$apt/cache/archives/partial"
-	echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $site $2 main" >"$apt/sources.list"
-	local options=(-qq -o Dir::Etc::SourceList="$apt/sources.list" -o Dir::Etc::SourceParts=/dev/null -o Dir::State::Lists="$apt/lists"
-		-o Dir::Cache="$apt/cache" -o Acquire::Languages=none -o APT::Sandbox::User=root -o Acquire::Check-Valid-Until=false) # a mirror may be behind
-	apt-get "${options[@]}" update
-	package=$(apt-cache "${options[@]}" depends linux-image-cloud-amd64 | awk '/Depends:/ {print $2; exit}')
-	if [ ! -e "$dir/$1/$package" ]; then
-		rm -rf "${dir:?}/$1"
-		(cd "$apt" && apt-get "${options[@]}" download "$package")
-		dpkg-deb -x "$apt"/linux-image-*.deb "$dir/$1"
-		rm "$apt"/linux-image-*.deb
-		touch "$dir/$1/$package"
-	fi
-}
 
 # install_program DESTINATION PROGRAM: a program, with the libraries that it needs.
 install_program() {
@@ -69,12 +48,6 @@ boot() {
 	grep -q '^kernel: all tests have passed' "$dir/$1.log" || { grep -vE '^ *(=== |--- PASS)' "$dir/$1.log" | tail -n 100; return 1; }
 }
 
-mkdir -p "$dir"
-# Nothing else runs at the end of a CI run, so both kernels are fetched while the tests are built.
-fetch bookworm bookworm & bookworm=$!
-fetch backports bookworm-backports & backports=$!
-trap wait EXIT
-
 rm -rf "$dir/root"
 mkdir -p "$dir"/root/{bin,sbin,usr/bin,proc,sys,dev,run,tmp,tests}
 cp lab/kernels/init "$dir/root/init"
@@ -86,8 +59,6 @@ while read -r package pattern; do
 	CGO_ENABLED=0 "${GO:-go}" test -c -trimpath -vet=off -ldflags='-s -w' -o "$dir/root/tests/$name" "$package"
 	echo "$pattern" >"$dir/root/tests/$name.pattern"
 done <<<"$tests"
-wait $bookworm
-wait $backports
 
 # Side by side, so each has one thread for both of its processors.
 boot bookworm & bookworm=$!

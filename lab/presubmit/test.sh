@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# test.sh STAGE [TARGET...]: runs the tests of a make target, from the top of the repository.
+# test.sh STAGE [TARGET...]: runs the tests of a make target, from the top of the repository. The target's
+# prerequisites have downloaded all that the tests need: some tests have no network, and a warm cache would hide that.
 #
 # A test declares its class by a comment directly above its function. Above the package clause of a test file, the
 # comment counts for the whole package. Tests without one run with the race detector, beside the labs.
@@ -14,7 +15,7 @@
 set -euo pipefail
 : "${GO:=go}"
 bin=$PWD/bin results=$PWD/bin/test-results
-export RAPID_SEED=1 PHAROS_REQUIRE_ROOT=${CI:+1}
+export GOPROXY=off RAPID_SEED=1 PHAROS_REQUIRE_ROOT=${CI:+1}
 
 search() { grep -r --include='*_test.go' "$@" cmd node bgp vip proxy cluster lab || true; }
 directories() { sed 's,^,./,; s,/[^/]*$,,' | sort -u; }
@@ -83,10 +84,7 @@ summary() {
 prepare() {
 	rm -rf "$results"
 	mkdir -p "$results"
-	export GOBIN=$bin
-	CGO_ENABLED=0 $GO install -trimpath gotest.tools/gotestsum@v1.13.0
-	CGO_ENABLED=0 $GO install -trimpath ./lab/presubmit/{linkcache,stall}
-	unset GOBIN
+	CGO_ENABLED=0 GOBIN=$bin $GO install -trimpath ./lab/presubmit/{linkcache,stall}
 }
 
 stage=$1
@@ -95,12 +93,7 @@ case $stage in
 all) # Labs wait half of the time. The tests without time limits, and the TARGETs, get that time at a low priority.
 	prepare
 	trap summary EXIT
-	make --no-print-directory bin/tofu
-	make --no-print-directory bin/router-trixie bin/peers bin/curl bin/kubernetes &
-	downloads=$!
-	trap 'wait; summary' EXIT
 	timed
-	wait $downloads
 	lab/presubmit/meanwhile.sh "$0 labs" "$0 background $*"
 	;;
 labs)
@@ -113,7 +106,7 @@ background)
 	PHAROS_PEERS=$bin/peers without_race "imports compared with the newest HAProxy and nginx" -run "$(pattern '(peers|newest)')" $(having '(peers|newest)') || failed=1
 	untimed || failed=1
 	without_race "other tests without the race detector" -run "$(pattern '(norace|allocs)')" $(having '(norace|allocs)' | without $(packages norace)) || failed=1
-	(($# == 0)) || make --no-print-directory --keep-going "$@" || failed=1
+	(($# == 0)) || make --no-print-directory --keep-going --old-file=deps-{go,kernels} "$@" || failed=1
 	exit $failed
 	;;
 unit)
@@ -132,7 +125,7 @@ drills)
 packages)
 	prepare
 	for system in bookworm trixie; do PHAROS_SYSTEM=$bin/debian-$system in_labs "the package on $system" -run TestSystemd; done
-	PHAROS_LONG=1 run "reproducible packages" -timeout 40m ./cmd/pharos/packaging
+	PHAROS_LONG=1 NFPM=$bin/nfpm run "reproducible packages" -timeout 40m ./cmd/pharos/packaging
 	;;
 *)
 	echo "there is no stage named $stage" >&2

@@ -151,10 +151,11 @@ func TestRelease(t *testing.T) {
 		t.Errorf("the packages are\n%s\nand, made again,\n%s", one, other)
 	}
 
-	// Go finds the clone in place of the repository, and asks nobody for it.
+	// Go finds the clone in place of the repository, and asks nobody for it. The other modules were checked against go.sum
+	// when they were downloaded, so the checksum database is not needed either.
 	bin := t.TempDir()
 	output(t, t.TempDir(), []string{
-		"GOBIN=" + bin, "GOFLAGS=-modcacherw", "GONOPROXY=github.com/pharos-lb", "GONOSUMDB=github.com/pharos-lb", "GOMODCACHE=" + moduleCache(t), "GIT_CONFIG_COUNT=1",
+		"GOBIN=" + bin, "GOFLAGS=-modcacherw", "GONOPROXY=github.com/pharos-lb", "GOSUMDB=off", "GOMODCACHE=" + moduleCache(t), "GIT_CONFIG_COUNT=1",
 		"GIT_CONFIG_KEY_0=url." + dir + ".insteadOf", "GIT_CONFIG_VALUE_0=https://github.com/pharos-lb/pharos",
 	}, "go", "install", "github.com/pharos-lb/pharos/cmd/pharos@v0.9.0")
 	var view struct{ Version string }

@@ -81,7 +81,7 @@ func Start(t testing.TB, c Config) *Authority {
 	build := exec.Command("go", "build", "-trimpath", "-ldflags=-w", "-o", binary, "github.com/letsencrypt/pebble/v2/cmd/pebble")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOAMD64=", "GOEXPERIMENT=") // "make build" has compiled the standard library in this way.
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build pebble: %v\n%s", err, out)
+		t.Fatalf("build pebble, whose module `make deps-go` downloads: %v\n%s", err, out)
 	}
 	a := &Authority{Directory: fmt.Sprintf("https://%s/dir", net.JoinHostPort(c.Address, fmt.Sprint(c.Port))), config: c}
 	a.CA = certificate(t, dir, c.Address)
