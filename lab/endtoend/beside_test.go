@@ -47,7 +47,7 @@ var longest = []string{
 	"TestDrillsOfACluster", "TestDrillMatrix", "TestDocker", "TestAlertsFireInTheirDrills", "TestAlertsFireInTheirDrillsOfCapacity",
 	"TestSystemd", "TestDrillsOfAClusterThatEndEarly", "TestDrillMatrixOfMachines", "TestDrillMatrixOfControl",
 	"TestDrillsOfAClustersRouter", "TestCluster", "TestTheManualsCluster", "TestTheManualsLabs", "TestARollingUpgrade", "TestCampaign",
-	"TestDashboardDuringFailures", "TestDrillMatrixOfHTTP3", "TestTwoSites", "TestFabric",
+	"TestDashboardDuringFailures", "TestDrillMatrixOfHTTP3", "TestTwoSites", "TestFabric", "TestARollingUpgradeAndItsRollback",
 }
 
 // light are the tests whose labs mostly wait. Each takes at most half as much processor time in a second as a usual lab.

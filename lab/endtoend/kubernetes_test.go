@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"net"
 	"net/netip"
@@ -32,37 +31,13 @@ const (
 	serviceRange4, serviceRange6 = "198.51.100.64/26", "2001:db8:100::1:1/128"
 )
 
-// kubeLab is a lab with Kubernetes.
-type kubeLab struct {
-	*testbed
-	kube.Cluster
-	page string
-	long bool
-}
-
 // TestKubernetes runs Services on a real control plane and kube-proxy. The steps build on one another. With PHAROS_LONG=1,
 // the API server is away for ten minutes, and the leader is killed 100 times.
 func TestKubernetes(t *testing.T) {
-	needLab(t)
-	programs := os.Getenv("PHAROS_KUBERNETES")
-	if programs == "" && os.Getenv("CI") != "" {
-		t.Fatal("PHAROS_KUBERNETES does not name the directory of Kubernetes' programs")
-	} else if programs == "" {
-		t.Skip(`there is no Kubernetes: run "make bin/kubernetes", and name that directory in PHAROS_KUBERNETES`)
-	}
+	programs := kubernetesPrograms(t)
 	heavy(t)
-	page, err := os.ReadFile("../../cmd/pharos/docs/kubernetes.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	s := bringUp(t, "kubernetes", "--topology", withPatientBFD(t))
-	k := &kubeLab{s, kube.Cluster{Lab: s.lab, Programs: programs}, string(page), os.Getenv("PHAROS_LONG") == "1"}
-	k.do(k.Up(t.Context()))
-	defer wait.Go(t.Context(), func(ctx context.Context) {
-		if err := k.Kubelet(ctx, slog.New(slog.DiscardHandler)); err != nil {
-			t.Error(err)
-		}
-	})()
+	k := upKubernetes(s, programs)
 	k.followManual(openManual(t))
 	k.do(k.Connect(t.Context(), k.page, fmt.Sprintf("%s, %q", serviceRange4, serviceRange6)))
 	defer func() { s.t = t }()

@@ -16,12 +16,15 @@ import (
 )
 
 // previousRelease is the commit whose nodes those of this build must work with, during
-// a rolling upgrade. With each release it becomes that of the release.
+// a rolling upgrade. With each release it becomes that of the release. lab/deps.sh reads this line.
 const previousRelease = "01cd5b9a"
 
-// buildPrevious builds the previous release from the repository's own history.
+// buildPrevious builds the previous release from the repository's own history, unless PHAROS_PREVIOUS_BIN names its binary.
 func buildPrevious(t *testing.T) (binary string) {
 	t.Helper()
+	if given := os.Getenv("PHAROS_PREVIOUS_BIN"); given != "" {
+		return given
+	}
 	archive := exec.Command("git", "archive", "--format=tar", previousRelease)
 	archive.Dir = repository(t)
 	var source, said bytes.Buffer
