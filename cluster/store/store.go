@@ -106,6 +106,9 @@ func open(cfg Config, dir string) (_ *Store, err error) {
 		doubt:     newDoubt(cfg.Doubtful),
 		idle:      newIdlePacer(cfg),
 	}
+	if err := wipeFreePages(logFile(dir)); err != nil {
+		cfg.Logger.Warn("the raft log may still contain deleted entries", "error", err)
+	}
 	if s.bolt, err = openBolt(dir); err != nil {
 		return nil, err
 	}
