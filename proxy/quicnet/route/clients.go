@@ -23,6 +23,7 @@ type path struct{ from, to netip.AddrPort }
 type clients struct {
 	mu     sync.Mutex
 	known  map[path]connectionID
+	places quota                 // of known
 	news   map[path]connectionID // not yet told; zero if the connection has ended
 	rounds int
 }
@@ -36,7 +37,7 @@ func (m *Mesh) Saw(from, to netip.AddrPort, data []byte) {
 	c, p := &m.clients, path{from, to}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if last, ok := c.known[p]; last != connectionID(id) && (ok || len(c.known) < mostClients) {
+	if last, ok := c.known[p]; last != connectionID(id) && (ok || c.places.take(from)) {
 		c.known[p], c.news[p] = connectionID(id), connectionID(id)
 	}
 }
@@ -48,6 +49,9 @@ func (m *Mesh) Lost(from, to netip.AddrPort) {
 	}
 	m.clients.mu.Lock()
 	defer m.clients.mu.Unlock()
+	if _, ok := m.clients.known[path{from, to}]; ok {
+		m.clients.places.release(from)
+	}
 	delete(m.clients.known, path{from, to}) // The next packet of another connection from that port is news.
 	m.clients.news[path{from, to}] = connectionID{}
 }
@@ -67,6 +71,7 @@ func (c *clients) takeNews(self owner) (messages [][]byte) {
 	defer c.mu.Unlock()
 	if c.rounds++; c.rounds%retellAfter == 0 {
 		clear(c.known)
+		c.places = quota{}
 	}
 	told := 0
 	for p, id := range c.news {

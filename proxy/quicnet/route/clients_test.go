@@ -21,7 +21,7 @@ func (p *process) crash() {
 func (p *process) knows() int {
 	p.others.mu.Lock()
 	defer p.others.mu.Unlock()
-	return p.others.size
+	return p.others.places.size
 }
 
 // stepUntil runs rounds of the processes, with time for their messages to arrive.
@@ -105,7 +105,7 @@ func TestListsOfClientsAreBounded(t *testing.T) {
 	a := all[0]
 	for _, p := range all[1:] {
 		for i := range mostClients + 1 {
-			p.Saw(clientAt(i), netip.AddrPortFrom(vip.Addr(), uint16(443+i>>16)), p.packet(40))
+			p.Saw(netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)}), 1), vip, p.packet(40))
 		}
 		if n := len(p.clients.news); n != mostClients {
 			t.Errorf("%d clients are news", n)
@@ -122,6 +122,40 @@ func TestListsOfClientsAreBounded(t *testing.T) {
 	a.others.end(func(owner) bool { return true })
 	if a.step(); len(a.sent) != mostUnasked || a.knows() != mostClients-mostUnasked {
 		t.Errorf("%d were reset in a round, and %d are left", len(a.sent), a.knows())
+	}
+}
+
+func TestOneClientCannotFillTheLists(t *testing.T) {
+	for name, at := range map[string]func(i int) netip.AddrPort{
+		"ports": func(i int) netip.AddrPort { return netip.AddrPortFrom(netip.MustParseAddr("203.0.113.99"), uint16(i)) },
+		"IPv6 networks": func(i int) netip.AddrPort {
+			return netip.AddrPortFrom(netip.AddrFrom16([16]byte{0x20, 1, 0xd, 0xb8, 0, 9, byte(i >> 8), byte(i)}), 1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			all := meshOf(t, "a", "b", "c")
+			a := all[0]
+			tell := func(p *process) {
+				for len(p.clients.news) > 0 {
+					for _, message := range p.clients.takeNews(p.self) {
+						a.learnClients(a.view.Load(), message[1:], new([16]byte))
+					}
+				}
+			}
+			for _, p := range all[1:] {
+				data := p.packet(40)
+				for i := range mostClients {
+					p.Saw(at(i), vip, data)
+				}
+				tell(p)
+			}
+			b := all[1]
+			b.Saw(client, vip, b.packet(40))
+			tell(b)
+			if _, known := a.others.of[b.self][path{client, vip}]; !known {
+				t.Errorf("another client is not among the %d that are known", a.knows())
+			}
+		})
 	}
 }
 

@@ -19,7 +19,7 @@ type others struct {
 	mu      sync.Mutex
 	of      map[owner]map[path]remote
 	orphans []remote // clients of dead processes, which are not yet reset
-	size    int      // of both
+	places  quota    // of both
 	rounds  int
 }
 
@@ -44,14 +44,19 @@ func (m *Mesh) learnClients(v *view, body []byte, room *[aes.BlockSize]byte) {
 	}
 	list := s.of[sender]
 	for p, _ := parsePacket(body[len(sender):]); len(p.Data) >= IDLength; p, _ = parsePacket(p.Data[IDLength:]) {
-		at, had := path{p.From, p.To}, len(list)
-		delete(list, at)
-		s.size -= had - len(list)
-		if o, k := m.find(v, p.Data[:IDLength], room); o == sender && k != nil && s.size < mostClients {
+		at := path{p.From, p.To}
+		if _, had := list[at]; had {
+			s.forget(list, at)
+		}
+		if o, k := m.find(v, p.Data[:IDLength], room); o == sender && k != nil && s.places.take(at.from) {
 			list[at] = remote{at, connectionID(p.Data), k, s.rounds}
-			s.size++
 		}
 	}
+}
+
+func (s *others) forget(list map[path]remote, at path) {
+	delete(list, at)
+	s.places.release(at.from)
 }
 
 // end makes orphans of the clients of some processes.
@@ -86,16 +91,22 @@ func (s *others) step() (owners []owner, orphans []remote) {
 	defer s.mu.Unlock()
 	s.rounds++
 	for o, list := range s.of {
-		if had := len(list); s.rounds%retellAfter == 0 {
-			maps.DeleteFunc(list, func(_ path, r remote) bool { return s.rounds-r.heard > forgetAfter })
-			s.size -= had - len(list)
+		if s.rounds%retellAfter == 0 {
+			for at, r := range list {
+				if s.rounds-r.heard > forgetAfter {
+					s.forget(list, at)
+				}
+			}
 		}
 		if len(list) == 0 {
 			delete(s.of, o)
 		}
 	}
 	n := min(len(s.orphans), mostUnasked)
-	orphans, s.orphans, s.size = s.orphans[:n], s.orphans[n:], s.size-n
+	orphans, s.orphans = s.orphans[:n], s.orphans[n:]
+	for _, r := range orphans {
+		s.places.release(r.from)
+	}
 	if len(s.orphans) == 0 {
 		s.orphans = nil
 	}
