@@ -52,6 +52,7 @@ var extend = sync.OnceFunc(func() {
 		plugins.RegisterOperator(name, newComparison(holds))
 	}
 	plugins.RegisterOperator("tooManyFields", func(plugintypes.OperatorOptions) (plugintypes.Operator, error) { return tooManyFields{}, nil })
+	plugins.RegisterOperator("sortJSON", func(plugintypes.OperatorOptions) (plugintypes.Operator, error) { return sortJSON{}, nil })
 	plugins.RegisterOperator("skipIdleRules", newSkipper)
 	plugins.RegisterAction("setenv", func() plugintypes.Action { return &setEnv{} })
 	plugins.RegisterBodyProcessor("urlencoded", func() plugintypes.BodyProcessor { return urlencoded{} })

@@ -52,6 +52,9 @@ const firstMade = 990_000_000
 // fieldsRule is the number of the rule that ends the inspection of a request with too many fields.
 const fieldsRule = firstMade + 900_000
 
+// sortRule is the number of the rule that sorts the values of a JSON body.
+const sortRule = fieldsRule - 1
+
 // maxFields returns how many fields a request may have: one for each 128 bytes of MaxBody. That is about the limit of
 // ModSecurity and PHP by default, and never less.
 func (o *options) maxFields() int { return min(max(o.MaxBody/128, 1024), 10_000) }
@@ -66,6 +69,7 @@ func (o *options) text(own []statement, responses bool) string {
 	fmt.Fprintf(&b, "SecResponseBodyLimit %d\n", o.MaxBody)
 	fmt.Fprintf(&b, "SecRule REQUEST_METHOD \"@tooManyFields\" \"id:%d,phase:2,t:none,deny,nolog\"\n", fieldsRule)
 	if !responses {
+		fmt.Fprintf(&b, "SecRule REQBODY_PROCESSOR \"@sortJSON\" \"id:%d,phase:2,t:none,pass,nolog\"\n", sortRule)
 		b.WriteString(skipperRule(own))
 	}
 	fmt.Fprintf(&b, "SecResponseBodyMimeType %s\n", strings.Join(readableTypes, " "))

@@ -207,10 +207,6 @@ func TestSkippingRulesChangesNoResult(t *testing.T) {
 			}
 			for _, q := range all {
 				got, want := outcome(fast, q), outcome(plain, q)
-				// Coraza takes the values of JSON in a random order, and a chain such as 942521 sees only the last capture.
-				for try := 0; try < 200 && !slices.Equal(got, want); try++ {
-					want = outcome(plain, q)
-				}
 				if diff := cmp.Diff(want, got); diff != "" {
 					t.Fatalf("%q %q %q (-all rules +with the skipper):\n%s", q.target, q.fields, q.body, diff)
 				}
