@@ -87,4 +87,6 @@ type Status struct {
 	Calls bool
 	// Reason is a text that says why the session is not Up. It is empty if the session is Up.
 	Reason string
+	// Waits is true if Reason only says that the session has not begun yet, which is no error.
+	Waits bool
 }

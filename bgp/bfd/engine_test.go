@@ -404,7 +404,9 @@ func TestHeldSessionIsSilentUntilItIsLetGo(t *testing.T) {
 	held := p.peer(config())
 	held.Hold = true
 	e, _ := start(t, p.options(nil, tell), held)
-	st := awaitState(t, e, changed, "the reason", func(s Status) bool { return strings.Contains(s.Reason, "after the BGP session") })
+	st := awaitState(t, e, changed, "the reason", func(s Status) bool {
+		return s.Waits && strings.Contains(s.Reason, "after the BGP session")
+	})
 	p.send(Down, func(out *Packet) { out.YourDiscriminator = 0xdead }) // with the discriminator of an earlier session
 	p.raw(make([]byte, lengthMandatory))                               // refused once the first is read
 	for deadline := time.Now().Add(20 * time.Second); e.Sender().Refused == 0; runtime.Gosched() {

@@ -43,9 +43,12 @@ func (l *loop) status(s *session) Status {
 	}
 	if m.state != Up {
 		st.Reason = l.reason(s, st)
+		st.Waits = st.Reason == waitReason
 	}
 	return st
 }
+
+const waitReason = "the session begins a second after the BGP session is established"
 
 // reason returns a text that says why a session is not up.
 func (l *loop) reason(s *session, st Status) string {
@@ -65,7 +68,7 @@ func (l *loop) reason(s *session, st Status) string {
 	case st.Diag == DiagNeighborDown:
 		return "the router reports that the session is down: " + st.RemoteDiag.String()
 	case s.held():
-		return "the session begins a second after the BGP session is established"
+		return waitReason
 	case st.Detection == 0 && other != nil:
 		return other.Error()
 	case st.Detection == 0:

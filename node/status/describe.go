@@ -71,6 +71,9 @@ func describeSession(s bgp.SessionStatus) *pharosv1.SessionStatus {
 			Diagnostic: b.Diag.String(), RemoteDiagnostic: b.RemoteDiag.String(), Failures: int32(b.Failures), Reason: b.Reason,
 			Discriminator: b.Discriminator, RemoteDiscriminator: b.RemoteDiscriminator,
 		}
+		if b.Waits && s.Established { // The CLI shows the reason of an established session as its last error.
+			out.Bfd.Reason = ""
+		}
 	}
 	if s.Address.IsValid() {
 		out.Address = s.Address.String()
