@@ -413,7 +413,7 @@ func (r *run) awaitHops(ctx context.Context, limit time.Duration, present bool, 
 	})
 	switch _, late := errors.AsType[*wait.TimeoutError](err); {
 	case err == nil:
-		r.say("%s", told)
+		r.say("%s%s", told, ago(r.router.since(r.node, present)))
 	case r.options.Lenient && late:
 		r.history.Steps[len(r.history.Steps)-1].Effect = oracle.NoEffect
 		r.say("%v", err)
@@ -441,7 +441,16 @@ func (r *run) check(ctx context.Context, checks Checks) {
 func (r *run) step(s oracle.Step, m fault.Moment) {
 	s.Began, s.Done = m.Began, m.Done
 	r.history.Steps = append(r.history.Steps, s)
-	r.say("%s %s", s.Name, r.plan.name())
+	r.say("%s %s%s", s.Name, r.plan.name(), ago(m.Began))
+}
+
+// ago says when something happened, if that was long before its line of progress. A command such as a drain returns
+// long after its effect.
+func ago(at time.Time) string {
+	if at.IsZero() || time.Since(at) < time.Second {
+		return ""
+	}
+	return fmt.Sprintf(" (%.1f s ago)", time.Since(at).Seconds())
 }
 
 func (r *run) say(format string, args ...any) { r.progress(fmt.Sprintf(format, args...)) }

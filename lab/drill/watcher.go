@@ -222,6 +222,20 @@ func (w *watcher) awaitThat(ctx context.Context, so func(names []string) bool, a
 	}
 }
 
+// since returns the time from which the recorded changes show that the node is present, or that it is not. It is zero if
+// they have never shown anything else.
+func (w *watcher) since(node string, present bool) (at time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, c := range slices.Backward(w.changes) {
+		if shows(c.Nodes, node, !present) {
+			return at
+		}
+		at = c.At
+	}
+	return time.Time{}
+}
+
 // lastWithout returns the time just after the node has last lost its traffic.
 func (w *watcher) lastWithout(node string) time.Time {
 	w.mu.Lock()

@@ -2,7 +2,10 @@ package drill
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/pharos-lb/pharos/lab/drill/oracle"
 )
 
 func TestARoutersStampIsNeverBeforeItsCause(t *testing.T) {
@@ -19,4 +22,19 @@ func TestARoutersStampIsNeverBeforeItsCause(t *testing.T) {
 	if at := (Clock{Shared: true}).ours(cause, heard); !at.Equal(cause) {
 		t.Errorf("with the same clock, %s after its cause", at.Sub(cause))
 	}
+}
+
+func TestLateProgressSaysWhenTheRouterSwitched(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &watcher{}
+		for i, nodes := range [][]string{{"east", "west"}, {"west"}, {"north", "west"}} {
+			w.changes = append(w.changes, oracle.NextHops{At: time.Now().Add(time.Duration(4*i-10) * time.Second), Nodes: nodes})
+		}
+		if got := ago(w.since("east", false)); got != " (6.0 s ago)" {
+			t.Errorf("east left%s", got)
+		}
+		if got := ago(w.since("west", true)) + ago(time.Now()); got != "" {
+			t.Errorf("what has never changed, or has just happened, has the time %q", got)
+		}
+	})
 }
