@@ -47,6 +47,7 @@ const retiredPoll = 200 * time.Millisecond
 func (n *Node) followRetired(ctx context.Context) error {
 	for settled := false; ; {
 		began, had := time.Now(), len(n.reconciler.Retired().Processes()) > 0
+		n.reconciler.Retired().Supersede(n.proxy.ContinuedFlows())
 		n.proxy.SetElsewhere(n.reconciler.RetiredWork().Servers)
 		if had {
 			n.access.Recent.Miss()

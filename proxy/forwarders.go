@@ -26,6 +26,8 @@ type forwarders struct {
 
 	// undecided counts the clients that have not shown yet which listener they are for. See protocolMux.
 	undecided atomic.Int64
+	// tapered counts the connections that Proxy.Hasten has reset.
+	tapered atomic.Int64
 }
 
 // running reports whether Run has started.

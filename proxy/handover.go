@@ -112,6 +112,46 @@ func (p *Proxy) Flows() []Flow { return p.forwarders.udp.Flows() }
 // InheritFlows keeps the UDP clients of the previous process with their servers. Call it after Inherit.
 func (p *Proxy) InheritFlows(flows []Flow) { p.forwarders.udp.Inherit(flows) }
 
+// ContinuedFlows returns the inherited flows whose clients have sent again since the last call, for the previous process's Supersede.
+func (p *Proxy) ContinuedFlows() []Flow {
+	if !p.forwarders.running() {
+		return nil
+	}
+	return p.forwarders.udp.TakeContinued()
+}
+
+// Destination is what a flow is counted for.
+type Destination = l4.Destination
+
+// Supersede notes that a later process has continued some flows, and counts all such flows that are still open here.
+func (p *Proxy) Supersede(flows []Flow) map[Destination]int {
+	if !p.forwarders.running() {
+		return nil
+	}
+	return p.forwarders.udp.Supersede(flows)
+}
+
+// Hasten makes a proxy that retires spread its closes over the time until the deadline of ctx, which is that of the node's
+// drain. It returns when ctx ends.
+func (p *Proxy) Hasten(ctx context.Context) {
+	p.mu.RLock()
+	drain := p.state.drain
+	p.mu.RUnlock()
+	deadline, ok := ctx.Deadline()
+	if !ok || !drain.finished {
+		return
+	}
+	f := &p.forwarders
+	count := func(bool) { f.tapered.Add(1) }
+	f.tcp.Taper(ctx, deadline, drain.since, askedLately, count)
+	f.http.Taper(ctx, deadline, askedLately, count)
+	f.http.AwaitQuiet(ctx, askedLately)
+	<-ctx.Done()
+}
+
+// Tapered returns how many connections Hasten has reset.
+func (p *Proxy) Tapered() int { return int(p.forwarders.tapered.Load()) }
+
 // Settle closes the idle HTTP connections of a proxy that retires, so that no further request goes by its outdated
 // configuration. It takes up to a second. Clients that have sent a request since Retire were asked to leave in the response.
 func (p *Proxy) Settle() {
@@ -174,7 +214,7 @@ func (p *Proxy) Retire(ctx context.Context) DrainReport {
 	}
 	defer giveUpMemory(&p.forwarders, rules)()
 	cut, older := p.forwarders.finish(ctx, drain.since, retireQuiet)
-	report := DrainReport{Finished: max(drain.inFlight-older, 0), Cut: cut}
+	report := DrainReport{Finished: max(drain.inFlight-older-p.Tapered(), 0), Cut: cut + p.Tapered()}
 	p.log.Info("upgrade: all connections of the old process have ended", "finished", report.Finished, "cut", report.Cut)
 	return report
 }

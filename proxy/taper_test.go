@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"runtime"
 	"testing"
 	"time"
 
@@ -21,7 +22,23 @@ func (c lateContext) Deadline() (time.Time, bool) { return c.deadline, true }
 
 func TestManyIdleConnectionsDoNotAllCloseAtTheDeadline(t *testing.T) {
 	const idle, switching = 1200, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n"
-	for name, protocol := range map[string]Protocol{"TCP": TCP, "WebSockets": HTTP} {
+	drain := func(p *Proxy, late lateContext) DrainReport { return p.FinishDrain(late) }
+	drainAfterUpgrade := func(p *Proxy, late lateContext) DrainReport {
+		report := make(chan DrainReport)
+		go func() { report <- p.Retire(late.Context) }()
+		for late.Err() == nil { // Hasten does nothing until Retire has begun.
+			p.Hasten(late)
+			runtime.Gosched()
+		}
+		return <-report
+	}
+	for name, tt := range map[string]struct {
+		protocol Protocol
+		finish   func(*Proxy, lateContext) DrainReport
+	}{
+		"TCP": {TCP, drain}, "WebSockets": {HTTP, drain},
+		"TCP after an upgrade": {TCP, drainAfterUpgrade}, "WebSockets after an upgrade": {HTTP, drainAfterUpgrade},
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			asked, answer := make(chan struct{}, 1), make(chan struct{})
@@ -34,7 +51,7 @@ func TestManyIdleConnectionsDoNotAllCloseAtTheDeadline(t *testing.T) {
 				_, _ = io.WriteString(c, switching)
 				_, _ = io.Copy(io.Discard, c)
 			})
-			p := start(t, oneListener(protocol, backend.Server{Name: "a", Address: server, Weight: 1}))
+			p := start(t, oneListener(tt.protocol, backend.Server{Name: "a", Address: server, Weight: 1}))
 			open := func(path string) net.Conn {
 				c := dial(t, listening(p))
 				_, _ = io.WriteString(c, "GET "+path+" HTTP/1.1\r\nHost: x\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n")
@@ -55,7 +72,7 @@ func TestManyIdleConnectionsDoNotAllCloseAtTheDeadline(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			report := make(chan DrainReport, 1)
-			go func() { report <- p.FinishDrain(lateContext{ctx, time.Now().Add(2 * askedLately)}) }()
+			go func() { report <- tt.finish(p, lateContext{ctx, time.Now().Add(2 * askedLately)}) }()
 			proxytest.Eventually(t, "the excess is closed", func() bool { return p.Status().InFlight <= 1001 })
 			close(answer)
 			answered(waiting)

@@ -25,6 +25,10 @@ type question struct {
 	Settle bool `json:"settle,omitempty"`
 	// Census asks for a list of connections. A process of a release without it only counts them.
 	Census *census.Query `json:"census,omitempty"`
+	// Continued has UDP flows whose clients now have a flow in the asking process too. They count only there from now on.
+	Continued []proxy.Flow `json:"continued,omitempty"`
+	// CutIn announces a Cut after this time, so that the process does not close all connections at once then.
+	CutIn time.Duration `json:"cut_in,omitempty"`
 }
 
 // askLimit is how long a question and its answer may take.
@@ -37,6 +41,9 @@ const censusLimit = askLimit * 3 / 4
 type Proxy interface {
 	Status() proxy.Status
 	Settle()
+	Supersede([]proxy.Flow) map[proxy.Destination]int
+	Hasten(context.Context)
+	Tapered() int
 	Connections(context.Context, census.Query) (census.Result, error)
 }
 
@@ -79,7 +86,7 @@ func (a *Answerer) Run(ctx context.Context) error {
 		conn, err := a.listener.AcceptUnix()
 		switch {
 		case err == nil:
-			answering.Go(func() { a.answer(conn) })
+			answering.Go(func() { a.answer(ctx, conn) })
 		case errors.Is(err, net.ErrClosed):
 			return nil
 		default:
@@ -88,7 +95,7 @@ func (a *Answerer) Run(ctx context.Context) error {
 	}
 }
 
-func (a *Answerer) answer(conn *net.UnixConn) {
+func (a *Answerer) answer(ctx context.Context, conn *net.UnixConn) {
 	defer func() { _ = conn.Close() }()
 	_ = conn.SetDeadline(time.Now().Add(askLimit))
 	var q question
@@ -100,6 +107,8 @@ func (a *Answerer) answer(conn *net.UnixConn) {
 		a.proxy.Settle()
 	}
 	work := workOf(a.proxy.Status())
+	work.remove(a.proxy.Supersede(q.Continued))
+	work.Tapered = a.proxy.Tapered()
 	if q.Census != nil && q.Census.Limit > 0 {
 		ctx, cancel := context.WithTimeout(a.cut, censusLimit)
 		defer cancel()
@@ -110,6 +119,11 @@ func (a *Answerer) answer(conn *net.UnixConn) {
 	_ = json.NewEncoder(conn).Encode(work) // Without an answer, the other process counts the sockets.
 	if q.Cut {
 		a.cutNow()
+	}
+	if q.CutIn > 0 {
+		ctx, cancel := context.WithTimeout(ctx, q.CutIn)
+		defer cancel()
+		a.proxy.Hasten(ctx)
 	}
 }
 

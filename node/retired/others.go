@@ -9,21 +9,27 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/pharos-lb/pharos/node/tasks"
+	"github.com/pharos-lb/pharos/proxy"
 )
 
 // Others are the node's other processes that may have connections. The zero value has none. It is safe for concurrent use.
 type Others struct {
 	mu  sync.Mutex
 	all []*other
+	// tapered counts the connections that the processes have reset before an announced cut.
+	tapered atomic.Int64
 }
 
 type other struct {
 	Process
 	handle *os.Process // A pidfd never refers to a later process with the same ID.
+	// tapered is the part of Others.tapered that this process has reported.
+	tapered int
 }
 
 // errEnded means that a process no longer has a proxy.
@@ -35,7 +41,7 @@ func (o *Others) Add(processes ...Process) {
 	defer o.mu.Unlock()
 	for _, p := range processes {
 		if handle, err := os.FindProcess(p.Pid); err == nil {
-			o.all = append(o.all, &other{p, handle})
+			o.all = append(o.all, &other{Process: p, handle: handle})
 		}
 	}
 }
@@ -72,21 +78,32 @@ func (o *Others) Work(vip func(netip.Addr) bool) Work { return o.ask(question{},
 // Settle returns when the processes that answer have closed their idle HTTP connections.
 func (o *Others) Settle() { o.ask(question{Settle: true}, func(netip.Addr) bool { return false }) }
 
+// Supersede tells the processes that this one has continued some of their UDP flows, so that each counts once.
+func (o *Others) Supersede(flows []proxy.Flow) {
+	if len(flows) > 0 {
+		o.ask(question{Continued: flows}, func(netip.Addr) bool { return false })
+	}
+}
+
 // poll is how often Finish asks whether the processes have ended.
 const poll = 20 * time.Millisecond
 
 // Finish waits until the processes have ended, which they do when their clients have received everything. When ctx ends, it
 // makes them close their connections, and returns how many requests and connections that has cut.
 func (o *Others) Finish(ctx context.Context, vip func(netip.Addr) bool) (cut int) {
+	if deadline, ok := ctx.Deadline(); ok {
+		o.ask(question{CutIn: time.Until(deadline)}, vip)
+	}
 	if o.await(ctx, vip) {
-		return 0
+		return int(o.tapered.Swap(0))
 	}
 	cut = o.ask(question{Cut: true}, vip).InFlight
+	early := int(o.tapered.Swap(0))
 	// Clients learn of the close only while the node has the VIPs.
 	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), askLimit/4+time.Duration(cut)*closeTakes)
 	defer cancel()
 	o.await(closing, vip)
-	return cut
+	return cut + early
 }
 
 // closeTakes is a generous estimate of the time to close one connection.
@@ -129,6 +146,10 @@ func (o *Others) askEach(q question, vip func(netip.Addr) bool, take func(Work))
 				o.all = slices.DeleteFunc(o.all, func(known *other) bool { return known == p })
 				_ = p.handle.Release()
 			case answered || work.Connections > 0:
+				if more := work.Tapered - p.tapered; more > 0 {
+					o.tapered.Add(int64(more))
+					p.tapered = work.Tapered
+				}
 				take(work)
 			}
 		})

@@ -37,10 +37,18 @@ type fakeProxy func() proxy.Status
 
 func (f fakeProxy) Status() proxy.Status { return f() }
 func (fakeProxy) Settle()                {}
+func (fakeProxy) Hasten(context.Context) {}
+func (fakeProxy) Tapered() int           { return 0 }
+
+func (fakeProxy) Supersede([]proxy.Flow) map[proxy.Destination]int { return nil }
 
 // answering runs a process's side until it is told to cut, or until end is called.
 func answering(t *testing.T, status func() proxy.Status) (p Process, end func()) {
-	a, err := Listen(fakeProxy(status))
+	return answeringFor(t, fakeProxy(status))
+}
+
+func answeringFor(t *testing.T, of Proxy) (p Process, end func()) {
+	a, err := Listen(of)
 	if err != nil {
 		t.Fatal(err)
 	}

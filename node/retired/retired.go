@@ -30,6 +30,8 @@ type Work struct {
 	// Removed is in flight to servers that the process no longer has, by pool and address. They may have returned since.
 	Removed map[string]map[netip.AddrPort]int `json:"removed,omitempty"`
 	Census  *census.Result                    `json:"census,omitempty"` // only in the answer of one process, if that was asked for
+	// Tapered is the number of connections that the process has reset before an announced cut. It is not added up.
+	Tapered int `json:"tapered,omitempty"`
 
 	// These count the sockets of processes that gave no answer, by their addresses.
 	local, remote map[netip.AddrPort]int
@@ -50,6 +52,16 @@ func workOf(s proxy.Status) Work {
 		}
 	}
 	return w
+}
+
+// remove subtracts flows that another process counts.
+func (w *Work) remove(flows map[proxy.Destination]int) {
+	for to, n := range flows {
+		w.Connections -= n
+		w.InFlight -= n
+		count(&w.Listeners, to.Listener, -min(n, w.Listeners[to.Listener]))
+		countInPool(&w.Servers, to.Pool, to.Server, -min(n, w.Servers[to.Pool][to.Server]))
+	}
 }
 
 func count[K comparable](in *map[K]int, key K, n int) {

@@ -47,6 +47,8 @@ type Datagrams struct {
 	// make room for new ones.
 	Forwarded, Dropped, Evicted atomic.Uint64
 
+	succession succession
+
 	limit, limitUntil atomic.Int64 // They keep the result of flowLimit.
 
 	inherited atomic.Pointer[inheritance] // nil: no flow of the previous process is left

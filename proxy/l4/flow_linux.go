@@ -49,6 +49,8 @@ type flow struct {
 	waits    unanswered
 	seen     uint32 // for loop.Pace
 
+	superseded bool // The client has a flow in a later process too.
+
 	serverName          string // name of the present or last server
 	bytesIn, bytesOut   int64
 	requests, responses int // These count the datagrams of the client and of the server.

@@ -70,6 +70,9 @@ func (p *packets) inheritedServer(f *flow) *pool.Server {
 	if delete(in.servers, key); len(in.servers) == 0 {
 		p.d.inherited.Store(nil)
 	}
+	if found {
+		p.d.succession.add(Flow{Listener: p.address, Client: f.client})
+	}
 	if !found || p.now.Sub(in.since) >= p.idle {
 		return nil
 	}
