@@ -134,7 +134,7 @@ func (c Config) unresolvedCredentials(present Config) (errs diag.FieldErrors) {
 		return all
 	})
 	c.MapCredentials(func(one credential.Credential) string {
-		if !strings.Contains(one.Text, "${") {
+		if !strings.Contains(one.Text, "${") || !one.StoredSealed() { // The rules of a WAF may look for such texts.
 			return one.Text
 		}
 		found := credentialPlaceholder().FindStringSubmatch(one.Text)
@@ -224,8 +224,12 @@ func (c *Checker) withCredentials(cfg Config, check func(Config)) {
 			return text
 		}
 		text, err := one.Opened(c.open)
+		opened := one
+		opened.Text = text
 		if err != nil {
 			c.Add(one.Trail.Path(), "%v", err)
+		} else if !one.StoredSealed() && !opened.Confidential() {
+			c.Add(one.Trail.Path(), "is sealed, but the cluster would store and show it in clear text: write it in clear text")
 		} else if strings.Contains(text, "$$") && !strings.Contains(text, "${") && c.impliedVariablesAt(one.Trail) {
 			c.Add(one.Trail.Path(), "is sealed, and has a $ that changes its meaning in a route with variables: write it in clear text, with $$ for each $")
 		} else if !one.IsHash() { // The errors of users have no hashes.
@@ -240,10 +244,12 @@ func (c *Checker) withCredentials(cfg Config, check func(Config)) {
 	check(cfg)
 	for i := before; i < len(c.Errors); i++ {
 		if hidden[c.Errors[i].Path] {
-			c.Errors[i].Message = "is sealed, and its content is not valid here: write it in clear text to see why"
+			c.Errors[i].Message = sealedAndInvalid
 		}
 	}
 }
+
+const sealedAndInvalid = "is sealed, and its content is not valid here: write it in clear text to see why"
 
 // impliedVariablesAt reports whether a text has variables only because another text of its route has one.
 func (c *Checker) impliedVariablesAt(at schema.Trail) bool {
@@ -261,12 +267,14 @@ func Refused(c Config, open credential.Opener, all []Refusals) (errs diag.FieldE
 		return nil
 	}
 	var hidden []string
+	sealedRules := false
 	c = c.MapCredentials(func(one credential.Credential) string {
 		if !one.Sealed() {
 			return one.Text
 		}
 		text, _ := one.Opened(open) // The checks before have reported an error.
 		hidden = append(hidden, text)
+		sealedRules = sealedRules || !one.StoredSealed()
 		return text
 	})
 	for _, of := range all {
@@ -276,6 +284,9 @@ func Refused(c Config, open credential.Opener, all []Refusals) (errs diag.FieldE
 		hider := credential.Hider(hidden)
 		for i := range errs {
 			errs[i].Message = hider.Replace(errs[i].Message)
+			if sealedRules && strings.HasSuffix(errs[i].Path, ".waf.rules") { // These errors quote parts of the text.
+				errs[i].Message = sealedAndInvalid
+			}
 		}
 	}
 	return errs

@@ -77,7 +77,7 @@ func (d Document) command(identity *security.Identity) (fsm.Command, error) {
 		return fsm.Command{}, err
 	}
 	c = identity.SealConfig(c).MapCredentials(func(c credential.Credential) string {
-		if !c.Confidential() {
+		if !c.StoredSealed() || !c.Confidential() {
 			return c.Text
 		}
 		return identity.SealSecret(credential.Purpose, c.Text)

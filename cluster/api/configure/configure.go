@@ -60,10 +60,19 @@ func (s *Service) Apply(ctx context.Context, request *pharosv1.ApplyRequest) (re
 	if n := len(request.GetDocument()); n > yamldoc.MaxDocument {
 		return nil, status.Errorf(codes.InvalidArgument, "the document has %d bytes: at most %d are allowed", n, yamldoc.MaxDocument)
 	}
-	return s.apply(ctx, request, func() (config.Config, int, error) {
-		config, err := s.Preparer.Requested(ctx, request)
-		return config, len(request.GetDocument()), err
+	var warnings []string
+	response, err = s.apply(ctx, request, func() (part config.Config, size int, err error) {
+		if request.GetDryRun() {
+			part, warnings, err = s.Preparer.Compared(ctx, request)
+		} else {
+			part, err = s.Preparer.Requested(ctx, request)
+		}
+		return part, len(request.GetDocument()), err
 	})
+	if err == nil {
+		response.Warnings = append(response.Warnings, warnings...)
+	}
+	return response, err
 }
 
 // apply carries out a request. prepare returns the owner's new part of the configuration with sealed secrets, and the size of its document.
@@ -92,7 +101,7 @@ func (s *Service) apply(ctx context.Context, request *pharosv1.ApplyRequest, pre
 	state := s.Cluster.State()
 	present := state.Snapshot
 	if request.GetDryRun() {
-		part = redact.WithoutGuesses(ctx, state.Renewed(part), present.Config.Part(note.Owner))
+		part = state.Renewed(part)
 	}
 	cfg, refusal := s.Preparer.Compose(ctx, state, request, part)
 	// A call that the client repeats may seem to undo its own change, which Overwrite finds out first.
@@ -199,6 +208,9 @@ func (s *Service) Set(ctx context.Context, request *pharosv1.SetRequest) (respon
 				return part, size, err
 			}
 			next := present.With(owner, part)
+			if request.GetDryRun() {
+				part = redact.WithoutGuesses(ctx, state.Renewed(part), present.Part(owner))
+			}
 			if !redact.SeesSecrets(ctx) && !request.GetDryRun() && !config.SameButSplitWeights(present, next) {
 				return part, size, status.Error(codes.PermissionDenied, `the role "operate" may change only the weights of a split: other pools need the role "admin"`)
 			}

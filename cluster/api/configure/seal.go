@@ -72,7 +72,7 @@ func (s *Service) sealSome(ctx context.Context, state fsm.State) (found bool, er
 	defer s.Rotator.LockSealing()()
 	forms, size := map[string]string{}, 0
 	state.MapCredentials(func(c credential.Credential) string {
-		if size < sealAtOnce && !c.Sealed() && c.Confidential() {
+		if size < sealAtOnce && c.StoredSealed() && !c.Sealed() && c.Confidential() {
 			if id := c.ID(); forms[id] == "" {
 				forms[id] = s.Identity.SealSecret(credential.Purpose, c.Text)
 				size += len(id) + len(forms[id])

@@ -58,12 +58,22 @@ func (g gitValues) refusals(ctx context.Context, all []config.Refusals) (wrapped
 }
 
 // replace returns a parsed configuration in which these values are sealed in the usual way.
-func (g gitValues) replace(ctx context.Context, c config.Config) (config.Config, error) {
+func (g gitValues) replace(ctx context.Context, c, present config.Config, redactor *redact.Redactor) (config.Config, error) {
 	if !redact.SeesSecrets(ctx) {
 		// Any secret of a repository could be put into a condition, and a comparison of requests would then test guesses.
+		// So a value stays only in the place where the cluster already has it.
+		stored := map[string]credential.Credential{}
+		present.MapCredentials(func(one credential.Credential) string {
+			stored[one.Place()] = one
+			return one.Text
+		})
 		c = c.MapCredentials(func(one credential.Credential) string {
 			if !security.IsGitValue(one.Text) {
 				return one.Text
+			}
+			before := stored[one.Place()]
+			if text, err := g.open(one.Text); err == nil && before.Confidential() && text == redactor.ClearText(before) {
+				return before.Text
 			}
 			standIn, _ := one.Opened(nil)
 			return g.identity.SealSecret(credential.Purpose, standIn)

@@ -16,6 +16,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/configdoc"
 	"github.com/pharos-lb/pharos/cluster/api/history"
 	"github.com/pharos-lb/pharos/cluster/api/host"
+	"github.com/pharos-lb/pharos/cluster/api/listing"
 	"github.com/pharos-lb/pharos/cluster/api/peers"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/api/redact"
@@ -53,6 +54,28 @@ func New(h host.Host, liveness peers.Liveness, redactor *redact.Redactor, builds
 
 // Requested returns the part of the configuration that a request has or names: see config.Config.Part.
 func (p *Preparer) Requested(ctx context.Context, request *pharosv1.ApplyRequest) (config.Config, error) {
+	return p.requested(ctx, request, nil)
+}
+
+// Compared is Requested for a dry run, whose changes the caller gets to see. The warnings name the secrets that the caller
+// may not compare.
+func (p *Preparer) Compared(ctx context.Context, request *pharosv1.ApplyRequest) (_ config.Config, warnings []string, _ error) {
+	var written config.Config
+	part, err := p.requested(ctx, request, &written)
+	state := p.Cluster.State()
+	if err != nil || request.OfVersion != nil { // An earlier version is no guess.
+		return state.Renewed(part), nil, err
+	}
+	part, uncompared := redact.Comparable(ctx, written, state.Renewed(part), state.Snapshot.Config.Part(request.GetOwner()))
+	if len(uncompared) > 0 {
+		warnings = append(warnings, "these secrets were not compared, and may differ: "+listing.Some(uncompared)+
+			`; use the role admin, or values from "pharos secrets seal"`)
+	}
+	return part, warnings, nil
+}
+
+// requested does the work of Requested. For written, see parse.
+func (p *Preparer) requested(ctx context.Context, request *pharosv1.ApplyRequest, written *config.Config) (config.Config, error) {
 	owner := request.GetOwner()
 	if err := CheckOwner(p.Cluster.State().Snapshot.Config, owner); err != nil {
 		return config.Config{}, err
@@ -75,7 +98,7 @@ func (p *Preparer) Requested(ctx context.Context, request *pharosv1.ApplyRequest
 		}
 		return part, err
 	}
-	part, err := p.parse(ctx, owner, request.GetFile(), request.GetDocument())
+	part, err := p.parse(ctx, owner, request.GetFile(), request.GetDocument(), written)
 	present := p.Cluster.State().Snapshot.Config
 	switch {
 	case (err != nil || part.HasObjects()) && present.KubernetesOf(owner) != nil:
@@ -90,8 +113,8 @@ func (p *Preparer) Requested(ctx context.Context, request *pharosv1.ApplyRequest
 }
 
 // parse parses a document and encrypts its secrets, so that none is in clear text from here on.
-// It returns gRPC statuses as errors.
-func (p *Preparer) parse(ctx context.Context, owner, file string, document []byte) (config.Config, error) {
+// If written is not nil, it gets the document with its secrets as they came. parse returns gRPC statuses as errors.
+func (p *Preparer) parse(ctx context.Context, owner, file string, document []byte, written *config.Config) (config.Config, error) {
 	large := len(document) > configdoc.AlwaysRead
 	if large {
 		// Large documents are parsed one at a time, since most of their memory is needed here.
@@ -119,8 +142,11 @@ func (p *Preparer) parse(ctx context.Context, owner, file string, document []byt
 	} else {
 		cfg, err = config.ParsePart(git.or(p.openerFor(state, owner)), file, document, state.Snapshot.Config)
 	}
+	if written != nil {
+		*written = cfg
+	}
 	if err == nil {
-		cfg, err = git.replace(ctx, cfg)
+		cfg, err = git.replace(ctx, cfg, state.Snapshot.Config, p.redactor)
 	}
 	switch fieldErrs, invalid := errors.AsType[diag.FieldErrors](err); {
 	case invalid:
@@ -181,7 +207,7 @@ func (p *Preparer) Edited(ctx context.Context, whole config.Config, owner string
 	} else if err != nil {
 		return config.Config{}, 0, status.Error(codes.InvalidArgument, err.Error())
 	}
-	config, err := p.parse(ctx, owner, "", document)
+	config, err := p.parse(ctx, owner, "", document, nil)
 	if fieldErrs, ok := apierr.Detail[*pharosv1.Faults](err); ok {
 		for _, f := range fieldErrs.GetFaults() {
 			f.Line, f.Column = 0, 0 // The caller has never seen this document.
@@ -197,7 +223,7 @@ func (p *Preparer) withStoredCredentials(ctx context.Context, cfg, present confi
 	forms := sync.OnceValue(func() map[string]string {
 		all := map[string]string{}
 		present.MapCredentials(func(c credential.Credential) string {
-			if c.Confidential() {
+			if c.StoredSealed() && c.Confidential() {
 				all[p.redactor.ClearText(c)] = c.Text
 			}
 			return c.Text
@@ -207,6 +233,9 @@ func (p *Preparer) withStoredCredentials(ctx context.Context, cfg, present confi
 	// A member that is silent for a moment must not bring clear text back into the log.
 	seals := sync.OnceValue(func() bool { return present.HasSealedCredentials() || p.builds.OpensCredentials(ctx) })
 	return cfg.MapCredentials(func(c credential.Credential) string {
+		if !c.StoredSealed() {
+			return p.redactor.ClearText(c)
+		}
 		if !c.Confidential() {
 			return c.Text
 		}

@@ -43,44 +43,6 @@ func (rd *Redactor) Config(ctx context.Context, cfg config.Config) config.Config
 	})
 }
 
-// WithoutGuesses returns a configuration in which all secrets but the private keys of certificates are replaced by
-// their present ones, unless the caller sees secrets. Otherwise, an operator who may see everything
-// except secrets could find out a password by trying: the list of changes would show whether a guess is right.
-func WithoutGuesses(ctx context.Context, cfg, present config.Config) config.Config {
-	if SeesSecrets(ctx) {
-		return cfg
-	}
-	now := map[string]string{}
-	_, _ = present.MapKeys(func(purpose, secret string) (string, error) { // never fails
-		now[purpose] = secret
-		return secret, nil
-	})
-	delete(now, credential.Purpose) // They all have the same purpose, and differ by their place.
-
-	cfg, _ = cfg.MapKeys(func(purpose, secret string) (string, error) { // never fails
-		if before := now[purpose]; before != "" && secret != "" && !strings.HasPrefix(purpose, config.KeyPurpose("")) {
-			return before, nil
-		}
-		return secret, nil
-	})
-	credentials := map[string]string{}
-	present.MapCredentials(func(c credential.Credential) string {
-		if c.Confidential() {
-			credentials[c.Place()] = c.Text
-		}
-		return c.Text
-	})
-	return cfg.MapCredentials(func(c credential.Credential) string {
-		if !c.Confidential() {
-			return c.Text
-		}
-		if before, ok := credentials[c.Place()]; ok {
-			return before
-		}
-		return c.Text
-	})
-}
-
 // Hidden stands for a part of a request.
 const Hidden = "***"
 

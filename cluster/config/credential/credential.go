@@ -40,13 +40,19 @@ const (
 	urlQuery      Kind = "query"    // after the question mark in a path or URL for a server
 	namedValue    Kind = "value"    // any other value with a name, such as that of a condition
 	namedRegex    Kind = "regex"    // a pattern for such a value
+	wafRules      Kind = "rules"    // all custom rules of a WAF
 )
+
+// StoredSealed reports whether the cluster stores confidential texts of this kind sealed. The rules of a WAF are sealed only
+// for callers who may not see them: admins edit them, and the previous release could not open them.
+func (k Kind) StoredSealed() bool { return k != "" && k != wafRules }
 
 // Paths has the fields that may have credentials. It decides what a Reseal in the log does, and which
 // sealed texts a build opens. So another field needs a new word in the vocabulary.
 var Paths = sync.OnceValue(func() map[string]Kind {
 	all := map[string]Kind{
 		"listeners.first_bytes.rules.headers": namedValue, "listeners.first_bytes.rules.header_regexes": namedRegex,
+		"listeners.waf.rules": wafRules, "listeners.routes.waf.rules": wafRules,
 	}
 	add := func(parent string, fields map[string]Kind) {
 		for key, kind := range fields {
@@ -156,6 +162,9 @@ type Opener func(purpose, sealed string) (clear string, err error)
 
 // IsHash reports whether the text is the hash of a password.
 func (c Credential) IsHash() bool { return c.kind == passwordHash }
+
+// StoredSealed does [Kind.StoredSealed] for the kind of the text.
+func (c Credential) StoredSealed() bool { return c.kind.StoredSealed() }
 
 // IsArgument reports whether the text is an argument of a health check's command.
 func (c Credential) IsArgument() bool { return c.kind == checkArgument }

@@ -38,6 +38,9 @@ func (c Credential) Opened(open Opener) (text string, err error) {
 	if c.kind == passwordHash {
 		return "$2y$05$" + c.ID()[:53], err
 	}
+	if c.kind == wafRules {
+		return "# " + c.ID(), err
+	}
 	return c.ID(), err
 }
 

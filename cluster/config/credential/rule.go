@@ -16,6 +16,9 @@ func (c Credential) Confidential() bool {
 	if c.kind == passwordHash || strings.HasPrefix(c.Text, SealedPrefix) {
 		return true
 	}
+	if c.kind == wafRules {
+		return rulesSuggestCredential(c.Text)
+	}
 	if c.kind == checkArgument {
 		return !harmlessArgument().MatchString(c.Text)
 	}

@@ -42,7 +42,7 @@ func useOf(f *schema.Field, keys string) use {
 	switch {
 	case elementOf(f.Typ) == reflect.TypeFor[config.Secret]():
 		return asSecret
-	case credential.Paths()[keys] != "":
+	case credential.Paths()[keys].StoredSealed():
 		return asCredential
 	case f.Key == "client_crl", slices.Contains([]string{"chain", "certificates", "public_keys"}, f.Format):
 		return asPEM
