@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api"
+	"github.com/pharos-lb/pharos/cluster/api/host"
 	"github.com/pharos-lb/pharos/cluster/member"
 	"github.com/pharos-lb/pharos/cluster/security"
 	"github.com/pharos-lb/pharos/cluster/store"
@@ -19,6 +20,7 @@ import (
 	"github.com/pharos-lb/pharos/node/discovery/database"
 	"github.com/pharos-lb/pharos/node/discovery/registry"
 	"github.com/pharos-lb/pharos/node/faults"
+	"github.com/pharos-lb/pharos/node/inherit"
 	"github.com/pharos-lb/pharos/node/kubernetes"
 	"github.com/pharos-lb/pharos/node/limits"
 	"github.com/pharos-lb/pharos/node/mandate"
@@ -93,6 +95,7 @@ func (n *Node) openControl(alone bool) (err error) {
 	n.api, err = api.NewServer(api.Config{
 		Identity: n.identity, Cluster: clusterAPI{n.store, n}, Node: nodeAPI{n.reporter, n.history, n}, Liveness: livenessAPI{n}, Faults: drills,
 		Logger: n.logger, Dir: n.opts.Dir, Refusals: n.refusals, Memory: n.memory, ExpectHeap: memory.Expect,
+		Routes:      host.Routes{Migrated: inherit.Migrated, Unmigrated: inherit.Unmigrated},
 		ClusterTime: n.clusterTime,
 	})
 	if err != nil {

@@ -193,6 +193,8 @@ type Route struct {
 	Match route.Rule
 	frontend.Overrides
 	Identity []string // see frontend.Rule
+	// ForGuests is the route's login for the requests that a route of another owner takes, or nil.
+	ForGuests step.Step
 	// Limits apply to each client separately. Here, Connections limits the requests in flight, and counts them by Key.
 	Limits  []shed.ClientConfig
 	Ban     time.Duration // The listener refuses a client of this route for this long; 0: it does not.

@@ -136,6 +136,14 @@ func (d *draft) frontend(pools map[string]*pool.Pool, before *frontend.Frontend,
 			refusing = append(refusing, &step.Ban{Clients: s.Bans, For: r.Ban})
 		}
 		refusing = append(refusing, limit(&rule, r.Limits, limiters, seed, shared)...)
+		rule.RefusalIndex = pipeline.RefusalIndex(rule.Steps)
+		rule.LoginIndex = rule.RefusalIndex + len(refusing)
+		if slices.ContainsFunc(rule.Steps, auth.IsForGuests) { // The listener's login is first, as if it were the platform's check.
+			rule.LoginIndex++
+		}
+		if len(refusing) > 0 {
+			rule.Steps = slices.Insert(slices.Clone(rule.Steps), rule.RefusalIndex, refusing...)
+		}
 		if len(r.Needs) > 0 {
 			needs := &step.Needs{}
 			for _, n := range r.Needs {
@@ -144,10 +152,7 @@ func (d *draft) frontend(pools map[string]*pool.Pool, before *frontend.Frontend,
 					rule.Spares = append(rule.Spares, frontend.Spare{Needed: pools[n.Pool], Least: n.Servers, Below: n.Below, Pool: pools[n.Spare]})
 				}
 			}
-			refusing = append(refusing, needs)
-		}
-		if len(refusing) > 0 {
-			rule.Steps = slices.Insert(slices.Clone(rule.Steps), pipeline.RefusalIndex(rule.Steps), refusing...)
+			rule.Steps = slices.Insert(slices.Clone(rule.Steps), rule.LoginIndex, step.Step(needs))
 		}
 		if m := r.Mirror; m != nil {
 			rule.Mirror = &frontend.Mirror{Pool: pools[m.Pool], Percent: m.Percent}
@@ -163,7 +168,14 @@ func (d *draft) frontend(pools map[string]*pool.Pool, before *frontend.Frontend,
 		for _, t := range r.Targets {
 			rule.Targets = append(rule.Targets, pools[t.Pool])
 		}
-		rule.Checks, rule.RefusalIndex, rule.Rewrite = checksOf(rule.Steps), pipeline.RefusalIndex(rule.Steps), rewriteOf(rule.Steps)
+		rule.Checks = checksOf(rule.Steps)
+		rule.Rewrite = stepOf[*step.Rewrite](rule.Steps)
+		if secrets := stepOf[*auth.Secrets](rule.Steps); secrets != nil {
+			rule.Withholder = secrets
+		}
+		if r.ForGuests != nil {
+			rule.Checks[route.PlatformLogin] = []step.Step{r.ForGuests}
+		}
 		s.Rules = append(s.Rules, rule)
 	}
 	return s
@@ -214,25 +226,36 @@ func rulesByName(s *frontend.Frontend) map[string]*frontend.Rule {
 	return all
 }
 
-func rewriteOf(steps []step.Step) *step.Rewrite {
+// stepOf returns the first step of a type, or nil.
+func stepOf[T step.Step](steps []step.Step) (none T) {
 	for _, s := range steps {
-		if w, is := s.(*step.Rewrite); is {
-			return w
+		if found, is := s.(T); is {
+			return found
 		}
 	}
-	return nil
+	return none
 }
 
 // checksOf returns the steps of a route that keep requests out, or nil if there are none.
 func checksOf(steps []step.Step) (checks *frontend.Checks) {
-	for _, s := range steps {
+	limit := route.Limits
+	for i, s := range steps {
+		if auth.IsForGuests(s) { // It is the listener's, and all routes of the guest have it.
+			continue
+		}
 		var kind route.CheckKind
 		switch s.(type) {
 		case *step.Ban:
 			kind = route.Ban
 		case *step.RouteLimit:
-			kind = route.Limits
+			kind = limit
+			limit = min(limit+1, route.Limits+route.MostLimits-1)
 		case *auth.Basic, *auth.JWT, *auth.Forward, *auth.Certificates:
+			kind = route.Login
+		case *auth.Secrets:
+			if stepOf[*auth.Forward](steps[i:]) == nil {
+				continue
+			}
 			kind = route.Login
 		case *waf.Step:
 			kind = route.Firewall

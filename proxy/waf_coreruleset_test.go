@@ -155,7 +155,7 @@ func TestTheExamplesOfTheCoreRuleSet(t *testing.T) {
 	l.HTTP.Limits.UTF8, l.HTTP.HalfClose = true, true
 	firewall := func(threshold int) []step.Step {
 		return []step.Step{waf.New(model.WAF{
-			Paranoia: 4, MaxBody: 128 << 10, Responses: threshold > 1, Rules: fmt.Sprintf(ownForExamples, threshold),
+			Paranoia: 4, MaxBody: 128 << 10, Responses: new(threshold > 1), Rules: fmt.Sprintf(ownForExamples, threshold),
 			Mode: model.WAFBlock, MaxTime: time.Minute,
 		}, "waf")}
 	}

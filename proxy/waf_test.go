@@ -30,7 +30,7 @@ const injected = "1' or '1'='1' union select password from users--"
 // firewalled returns a configuration whose listener blocks attacks, with a route that only reports them.
 func firewalled(t *testing.T, h http.HandlerFunc) Config {
 	config := oneHTTPS(t, h)
-	c := model.WAF{Paranoia: 1, MaxBody: 8 << 10, Responses: true, Mode: model.WAFBlock, MaxTime: time.Minute}
+	c := model.WAF{Paranoia: 1, MaxBody: 8 << 10, Responses: new(true), Mode: model.WAFBlock, MaxTime: time.Minute}
 	watching := c
 	watching.Mode = model.WAFDetect
 	l := &config.Listeners[0]

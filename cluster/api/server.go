@@ -49,7 +49,7 @@ import (
 )
 
 // Config is the configuration of a Server. All fields are required, except Faults, Logger,
-// Refusals, Memory, ExpectHeap, ClusterTime and the durations.
+// Refusals, Routes, Memory, ExpectHeap, ClusterTime and the durations.
 type Config struct {
 	Identity *security.Identity
 	Cluster  host.Cluster
@@ -60,6 +60,8 @@ type Config struct {
 	// Refusals returns the reasons why this node refuses a valid configuration. If it is nil,
 	// the node accepts every valid configuration.
 	Refusals config.Refusals
+	// Routes migrates stored routes. If it is zero, they stay as they are.
+	Routes host.Routes
 	// Dir is the data directory, where the Server keeps the audit log, and what the members'
 	// builds can read.
 	Dir string
@@ -156,7 +158,11 @@ func compose(c Config) *Server {
 		refusals = append(refusals, c.Refusals)
 	}
 	stopping := make(chan struct{})
-	h := host.Host{Identity: c.Identity, Cluster: c.Cluster, Node: c.Node, Logger: c.Logger}
+	h := host.Host{Identity: c.Identity, Cluster: c.Cluster, Node: c.Node, Logger: c.Logger, Routes: c.Routes}
+	if c.Routes.Migrated == nil {
+		h.Routes.Migrated = func(c config.Config) config.Config { return c }
+		h.Routes.Unmigrated = func(next, _ config.Config) (config.Config, bool) { return next, true }
+	}
 	verifier := &trust.Verifier{Host: h}
 	redactor := &redact.Redactor{Host: h}
 	group := peers.New(h, c.Liveness, c.PeerTimeout, verifier.CheckServer)

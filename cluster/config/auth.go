@@ -8,17 +8,18 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pharos-lb/pharos/cluster/config/credential"
 	"github.com/pharos-lb/pharos/cluster/config/diag"
 	"github.com/pharos-lb/pharos/cluster/config/formats"
 	"github.com/pharos-lb/pharos/cluster/config/schema"
 )
 
 // Auth requires authentication, and passes the user's name to the server and the access log. Set one of `basic`, `jwt`,
-// `forward` and `certificate`. A route's auth replaces the listener's. The headers that any auth of a listener sets
+// `forward` and `certificate`. A route's auth replaces that of the listener and of outer routes. The headers that any auth of a listener sets
 // (user_header, forward.headers, forward.server_headers and jwt.claim_headers) are removed from all its requests before
 // routing, except for Authorization, Cookie and the headers that Pharos itself writes.
 type Auth struct {
-	Enabled     *bool            `json:"enabled" default:"true"` // false on a route turns off the listener's auth for that route
+	Enabled     *bool            `json:"enabled" default:"true"` // false on a route turns off the auth of the listener and of outer routes
 	Basic       *BasicAuth       `json:"basic"`                  // HTTP basic authentication, with htpasswd entries
 	JWT         *JWTAuth         `json:"jwt"`                    // validation of JWT bearer tokens, such as those of OAuth 2 and OpenID Connect (OIDC)
 	Forward     *ForwardAuth     `json:"forward"`                // forward authentication by an external service, as for single sign-on (SSO)
@@ -262,6 +263,16 @@ func (l *Listener) hasTokenSecrets() bool {
 		}
 	}
 	return l.Auth.hasSecrets()
+}
+
+// On reports whether there is a login. a may be nil.
+func (a *Auth) On() bool { return a != nil && (a.Enabled == nil || *a.Enabled) }
+
+// HasSealedSecrets reports whether the login has a secret that opens only in its present place. a may be nil.
+func (a *Auth) HasSealedSecrets() bool {
+	return a.hasSecrets() && slices.ContainsFunc(slices.Collect(maps.Values(a.JWT.Secrets)), func(s Secret) bool {
+		return strings.HasPrefix(string(s), credential.SealedPrefix)
+	})
 }
 
 func (a *Auth) hasSecrets() bool { return a != nil && a.JWT != nil && len(a.JWT.Secrets) > 0 }

@@ -8,7 +8,6 @@ package config
 
 import (
 	_ "embed" // for Reference and JSONSchema
-	"slices"
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/config/internal/objects"
@@ -44,10 +43,9 @@ type Config struct {
 }
 
 // HasObjects reports whether a configuration has anything besides settings: a VIP, neighbor, certificate,
-// listener or pool, or a Kubernetes cluster in ARP mode, which needs none of them.
+// listener, pool, owner or Kubernetes cluster.
 func (c Config) HasObjects() bool {
-	return len(c.VIPs)+len(c.Neighbors)+len(c.Certificates)+len(c.Listeners)+len(c.Pools) > 0 ||
-		slices.ContainsFunc(c.Kubernetes, func(k Kubernetes) bool { return k.Mode == ModeARP })
+	return len(c.VIPs)+len(c.Neighbors)+len(c.Certificates)+len(c.Listeners)+len(c.Pools)+len(c.Owners)+len(c.Kubernetes) > 0
 }
 
 // Steering keeps connections alive when a router rehashes its ECMP paths: a node that gets a packet of another node's

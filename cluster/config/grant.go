@@ -411,7 +411,6 @@ func (g *confinement) reference(k *grant.Key, name string) {
 // onShared checks a value in an owner's route on a listener of the platform.
 func (g *confinement) onShared(k *grant.Key, text string) {
 	l, r := g.shared, g.route
-	on := func(enabled *bool) bool { return enabled == nil || *enabled }
 	refuse := func(found bool, effect, remedy string) {
 		if found {
 			g.refuse("would let owner %s %s the platform's listener %s: %s", g.owner, effect, diag.Quote(l.Name), remedy)
@@ -429,11 +428,11 @@ func (g *confinement) onShared(k *grant.Key, text string) {
 			refuse(true, "exceed limits.body of", fmt.Sprintf("write 1 to %d", most))
 		}
 	case "Route.auth":
-		refuse(l.Auth != nil && on(l.Auth.Enabled) && !on(r.Auth.Enabled), "switch off the auth of", "remove it")
+		refuse(l.Auth.On() && !r.Auth.On(), "switch off the auth of", "remove it")
 	case "Need.respond":
-		refuse(l.Auth != nil && on(l.Auth.Enabled), "respond without the auth of", "remove it, or use failure_pages")
+		refuse(l.Auth.On(), "respond without the auth of", "remove it, or use failure_pages")
 	case "Route.waf":
-		refuse(l.WAF != nil && on(l.WAF.Enabled) && !on(r.WAF.Enabled), "switch off the waf of", "remove it, and ask the platform for exclusions")
+		refuse(l.WAF.On() && !r.WAF.On(), "switch off the waf of", "remove it, and ask the platform for exclusions")
 	default: // grant.Header
 		refuse(l.HSTS != nil && strings.EqualFold(text, "Strict-Transport-Security"), "change the hsts of", "remove it")
 	}

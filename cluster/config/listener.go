@@ -42,7 +42,7 @@ type Listener struct {
 	Port     uint16   `json:"port" required:"true" range:"1..65535"`                                   // the port to listen on
 	Protocol Protocol `json:"protocol" required:"true" words:"tcp udp tls http https" role:"protocol"` // the protocol that clients use
 	// Pool is the default pool (default backend), for traffic that matches no route or server name. It is optional if the
-	// listener has routes, server_names or redirect_https. Without it, unmatched requests get 404, and unmatched connections
+	// listener has routes, server_names or redirect_https, or is shared with an owner. Without it, unmatched requests get 404, and unmatched connections
 	// on tls are closed. On tls, it is also optional if `others` handles TLS connections.
 	Pool        string       `json:"pool" ref:"pools"`
 	ServerNames []ServerName `json:"server_names" for:"tls" max:"10000"` // SNI routing: selects the pool by the server name that the client requests
@@ -386,6 +386,7 @@ func (l Listener) check(c *Checker, path string) {
 	case c.Has(path, "routes", l) && l.Protocol.HTTP(), c.Has(path, "server_names", l) && l.Protocol == ProtocolTLS:
 	case l.Others.takesTLS() && l.Protocol == ProtocolTLS, l.FirstBytes != nil && l.Protocol == ProtocolTCP:
 	case len(l.ConnectionRoutes) > 0:
+	case l.Protocol.HTTP() && c.granted[l.Name]:
 	case !c.Has(path, "pool", l):
 		c.Add(path+".pool", "is required")
 	}
@@ -494,6 +495,11 @@ func (p Protocol) Label(http3 bool) string {
 		return string(p) + "+h3"
 	}
 	return string(p)
+}
+
+// Lowers reports whether a route's max_body, which may be nil, is below the listener's limit.
+func (l *Listener) Lowers(maxBody *int64) bool {
+	return maxBody != nil && *maxBody > 0 && (l.Limits.Body == 0 || *maxBody < l.Limits.Body)
 }
 
 // Bans reports whether a route of the listener has a ban.

@@ -258,6 +258,33 @@ func (c Config) InPart(owner string, part Config, errs diag.FieldErrors) diag.Fi
 	return errs
 }
 
+// WithGuardsOf returns a part whose listeners and routes have the logins, limits and WAFs of their namesakes in a configuration.
+func (c Config) WithGuardsOf(whole Config) Config {
+	index := whole.Index()
+	c.Listeners = slices.Clone(c.Listeners)
+	for i := range c.Listeners {
+		l, from := &c.Listeners[i], index.Listener(c.Listeners[i].Name)
+		if from == nil {
+			continue
+		}
+		if !l.Extends() {
+			l.WAF = from.WAF
+		}
+		routes := objects.IndexesByName(from.Routes)
+		l.Routes = slices.Clone(l.Routes)
+		for k := range l.Routes {
+			if at, known := routes[l.Routes[k].Name]; known {
+				r, other := &l.Routes[k], &from.Routes[at]
+				r.Auth = other.Auth
+				r.Limits = other.Limits
+				r.WAF = other.WAF
+				r.MaxBody = other.MaxBody
+			}
+		}
+	}
+	return c
+}
+
 // SameButSplitWeights reports whether the routes of two configurations differ in nothing but the weights of their splits.
 func SameButSplitWeights(a, b Config) bool {
 	unweighted := func(l Listener) Listener {

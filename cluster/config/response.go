@@ -7,6 +7,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/config/diag"
 	"github.com/pharos-lb/pharos/cluster/config/formats"
+	"github.com/pharos-lb/pharos/cluster/config/schema"
 )
 
 // ErrorPage is a custom error page: it replaces the body of an error response. It can also change the status, and set
@@ -99,7 +100,7 @@ func checkStatusesOnce(c *Checker, p string, statuses [][]int, what string) {
 }
 
 // Compress compresses responses with gzip, Brotli or zstd for clients that accept it (RFC 9110 12.5.3), including the
-// bodies of `respond` and `error_pages`. A route's compress replaces the listener's. An attacker who can make a user's
+// bodies of `respond` and `error_pages`. A route's compress inherits the keys that it does not set. An attacker who can make a user's
 // browser send requests can guess a secret in a page from its compressed length (BREACH): turn it off for pages that
 // contain both a secret and text from the request.
 type Compress struct {
@@ -111,6 +112,16 @@ type Compress struct {
 	// text/*, JSON, XML, JavaScript, WebAssembly and uncompressed fonts.
 	Types   []string `json:"types" format:"media_type" max:"100"`
 	MinSize int64    `json:"min_size" default:"1024" range:"1..1073741824" unit:"bytes"` // the smallest body that is compressed; a body of unknown length counts as large
+}
+
+// Over returns a route's settings with the keys that they inherit from the listener's. Both may be nil.
+func (c *Compress) Over(wider *Compress) *Compress {
+	if c == nil || wider == nil {
+		return c
+	}
+	merged := schema.Over(*c, *wider)
+	merged.Enabled = c.Enabled
+	return &merged
 }
 
 // ResolveDefaults sets the encodings and the media types.

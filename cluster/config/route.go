@@ -18,7 +18,8 @@ import (
 // `files`. `files` can also be combined with `pool` or `split`, which then gets the requests that match no file.
 //
 // If several routes match, the listener's route_order decides. A route's guards are its `auth`, `limits`, `waf`, `ban`, a
-// lower max_body, and a `respond` with status 400 or above. `pharos docs access` explains when they also apply to other routes.
+// lower max_body, and a `respond` with status 400 or above. A route inside another one inherits its login, limits, WAF
+// and lower max_body: see `pharos docs access`.
 type Route struct {
 	Name string `json:"name" required:"true" format:"name"` // the route's name in commands, logs and metrics, which is unique in its listener
 	// Owner is the owner of the route, as `pharos get` shows it. Documents leave it out: `apply --owner` sets it.
@@ -62,7 +63,9 @@ type Route struct {
 	// regardless of the `variables` key.
 	LogFields map[string]string `json:"log_fields" keys:"name" max:"32"`
 
-	Limits []RouteLimit `json:"limits" max:"8"` // rate limits and concurrency limits for each client of the route
+	// Limits are rate limits and concurrency limits for each client of the route. One replaces a limit of an outer route
+	// that counts the same requests by the same key. `[]` turns off all limits of outer routes.
+	Limits []RouteLimit `json:"limits" max:"8" empty:"kept"`
 	// Ban makes the route a honeypot, for paths that only scanners request. The route responds as usual, and for this long,
 	// all nodes then respond with 403 to the client's address on this listener. The listener's client_limit.exempt and
 	// client_limit.ipv6_prefix also apply to these bans. Any web page can make its visitors request such a path, and many
@@ -70,7 +73,7 @@ type Route struct {
 	// listener's longest ban is shortened or removed, or when ipv6_prefix changes.
 	Ban time.Duration `json:"ban" range:"1s..168h"`
 	// MaxBody is the maximum request body size (upload limit), and may be higher or lower than the listener's. 0 means no
-	// limit. Default: the listener's limits.body.
+	// limit. Default: the listener's limits.body, or the max_body of an outer route if that is lower.
 	MaxBody *int64 `json:"max_body" range:"0..1099511627776" unit:"bytes"`
 	// AddContentLength buffers request bodies of unknown length, and sends them with Content-Length. It needs `pool` or
 	// `split`. Default: the listener's add_content_length.
@@ -90,7 +93,7 @@ type Route struct {
 	FailurePages []ErrorPage `json:"failure_pages" max:"3"`
 	// FailureHeaders are headers to add to the errors that the proxy itself generates. They replace the listener's
 	// failure_headers once the route is selected, so they are missing if the listener itself refuses a request, as
-	// client_limit does.
+	// client_limit does. An owner's route only adds to those of a shared listener.
 	FailureHeaders map[string]string `json:"failure_headers" keys:"response_header" max:"64"`
 	// RetryOn are the statuses after which a request is retried once on another server. This applies to idempotent requests
 	// without a body, such as GET, within the pool's retry budget. 504 also covers a server that sends nothing within the
@@ -102,11 +105,11 @@ type Route struct {
 
 	Mirror   *Mirror   `json:"mirror"`                  // traffic mirroring (shadowing): sends copies of requests to another pool; it needs `pool` or `split`
 	Rewrite  *Rewrite  `json:"rewrite" role:"template"` // rewrites URLs, headers and response bodies; it needs `pool` or `split`, or for responses, `files`
-	Auth     *Auth     `json:"auth"`                    // requires authentication, and replaces the listener's auth; an owner's route adds to that of a shared listener
+	Auth     *Auth     `json:"auth"`                    // requires authentication, and replaces the auth of the listener and of outer routes; an owner's route adds to that of a shared listener
 	Tracing  *Traced   `json:"tracing"`                 // overrides the listener's tracing
-	Compress *Compress `json:"compress"`                // compresses responses, and replaces the listener's compress; it needs `pool`, `split` or `files`
+	Compress *Compress `json:"compress"`                // compresses responses, and inherits the other keys of the listener's compress; it needs `pool`, `split` or `files`
 	Cache    *Cache    `json:"cache"`                   // caches responses in memory; it needs `pool` or `split`
-	WAF      *WAF      `json:"waf"`                     // the web application firewall, which replaces the listener's waf, or in an owner's route adds to that of a shared listener; it needs `pool`, `split` or `files`
+	WAF      *WAF      `json:"waf"`                     // the web application firewall, which inherits the other keys of an outer route's or the listener's waf, or in an owner's route adds to that of a shared listener; it needs `pool`, `split` or `files`
 }
 
 // Need requires a number of available servers in a pool, as seen by the node that handles the request. Only servers that
@@ -165,6 +168,14 @@ type Respond struct {
 	// The access log still records the status.
 	Close bool `json:"close"`
 }
+
+// Refuses reports whether all requests of the route get an error.
+func (r *Route) Refuses() bool {
+	return r.Respond != nil && (r.Respond.Status >= 400 || r.Respond.Close)
+}
+
+// Serves reports whether the route's responses come from servers or from files.
+func (r *Route) Serves() bool { return r.Pool != "" || len(r.Split) > 0 || r.Files != nil }
 
 // sidePools returns the names of the pools that get requests besides those of Pool and Split.
 func (r *Route) sidePools() []string {

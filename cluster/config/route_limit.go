@@ -1,10 +1,12 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/config/diag"
@@ -92,6 +94,24 @@ func (l RouteLimit) Counting() string {
 	}
 	schema.FillInAll(&l)
 	return schema.Encode(reflect.ValueOf(l)).Flow()
+}
+
+// CountsLike reports whether two limits tell the same clients and requests apart.
+func (l RouteLimit) CountsLike(other RouteLimit) bool {
+	return cmp.Or(l.Key, RouteKeyAddress) == cmp.Or(other.Key, RouteKeyAddress) && strings.EqualFold(l.Name, other.Name) &&
+		slices.Equal(slices.Sorted(slices.Values(l.Per)), slices.Sorted(slices.Values(other.Per)))
+}
+
+// Lifted returns a limit that replaces this one, with the highest values that there are.
+func (l RouteLimit) Lifted() RouteLimit {
+	lifted := RouteLimit{Key: l.Key, Name: l.Name, Per: l.Per, Status: l.Status}
+	if l.Rate > 0 {
+		lifted.Rate = 1_000_000
+	}
+	if l.Requests > 0 {
+		lifted.Requests = 1_000_000
+	}
+	return lifted
 }
 
 // allLimits checks the zones, and the number of limits in all routes.

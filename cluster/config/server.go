@@ -80,7 +80,8 @@ func (s Server) checkProbeAddress(c *Checker, path string) {
 }
 
 // Connection overrides the pool's connection settings for one server. It replaces all three keys of the pool, so `{}`
-// means plain text, HTTP/1.1 and no PROXY header. Health checks follow it as they follow the pool's keys.
+// means plain text, HTTP/1.1 and no PROXY header. Any other connection must repeat the pool's `tls`, and its own `tls` the
+// pool's `ca`. Health checks follow it as they follow the pool's keys.
 type Connection struct {
 	TLS       *PoolTLS    `json:"tls" described:"later"`           // uses TLS to this server; default: plain text
 	HTTP2     bool        `json:"http2"`                           // uses HTTP/2 to this server, like http2 of a pool

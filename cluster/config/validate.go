@@ -40,6 +40,7 @@ type Checker struct {
 
 	open    credential.Opener      // decrypts sealed secrets; nil: their content is not checked
 	shared  *Index                 // the shared listeners, while an owner's document is checked
+	granted map[string]bool        // the listeners that the platform shares
 	chains  map[string]parsedChain // by their text
 	trusted map[string]Secret      // the keys of valid certificates, by their chains
 }
@@ -115,7 +116,12 @@ func (c *Checker) Relations(cfg Config) {
 
 // NewChecker returns a checker that knows the names of a configuration. open may be nil.
 func NewChecker(cfg Config, open credential.Opener) *Checker {
-	c := &Checker{open: open, chains: map[string]parsedChain{}}
+	c := &Checker{open: open, chains: map[string]parsedChain{}, granted: map[string]bool{}}
+	for i := range cfg.Owners {
+		for _, listener := range cfg.Owners[i].Listeners {
+			c.granted[listener] = true
+		}
+	}
 	c.Chain, c.Known = c.chainError, map[string]map[string]int{}
 	objects.EachList(&cfg, func(key string, list reflect.Value) {
 		c.Known[key] = make(map[string]int, list.Len())

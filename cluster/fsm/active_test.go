@@ -52,7 +52,7 @@ func TestAStateOfFormat8GetsAnActiveServerAndLosesIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	s, err := DecodeSnapshot(bytes.NewReader(snapshotOf(t, fixture9(t, old))))
-	if err != nil || formatOf(s) != 9 {
+	if err != nil || formatOf(s) != previousFormat {
 		t.Fatalf("the format is %d: %v", formatOf(s), err)
 	}
 	cfg := s.Snapshot.Config.Clone()

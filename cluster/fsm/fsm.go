@@ -72,6 +72,8 @@ type Desired struct {
 	Active map[string]string `json:"active,omitempty"`
 	// SiteDrain is the drain of all nodes in favor of another site.
 	SiteDrain SiteDrain `json:"site_drain,omitzero"`
+	// Inheritance is nil until a configuration needs routes to inherit guards: see inherit.go.
+	Inheritance *Inheritance `json:"inheritance,omitempty"`
 }
 
 // Member is a node that joined and has not been removed.
@@ -126,6 +128,8 @@ type Command struct {
 	// servers is new. Older builds make none then, and a replay of their entries must not make one
 	// either. See State.WithOrder.
 	OrderOfServers bool `json:"order_of_servers,omitempty"`
+	// Inherit says that the configuration is the present one with all exceptions written out. It sets Desired.Inheritance.
+	Inherit bool `json:"inherit,omitempty"`
 	// CheckedTrials has the IDs of the other owners' trials with which the leader has found a change or a new trial to
 	// be valid. If another one has begun since, the result is ErrConflict.
 	CheckedTrials []string `json:"checked_trials,omitempty"`

@@ -78,7 +78,10 @@ func fixture(t testing.TB, format int) State {
 	if s = fixture9(t, s); format == 9 {
 		return s
 	}
-	return fixture10(t, s)
+	if s = fixture10(t, s); format == 10 {
+		return s
+	}
+	return fixture11(t, s)
 }
 
 func fixture10(t testing.TB, s State) State {
@@ -117,6 +120,14 @@ func fixture8(t testing.TB, s State) State {
 		s = applied(t, s, Command{At: noon.Add(time.Minute), Note: &Note{Keep: 10, Fine: true}, ApplyConfig: &ApplyConfig{Config: cfg}})
 	}
 	return s
+}
+
+func fixture11(t testing.TB, s State) State {
+	t.Helper()
+	cfg := s.Snapshot.Config.Clone()
+	cfg.Listeners[0].Routes[0].Limits = []config.RouteLimit{}
+	cfg.Listeners[0].Routes[0].WAF = &config.WAF{Exclude: []config.WAFExclusion{}, Responses: new(false)}
+	return applied(t, s, Command{At: noon.Add(time.Minute), Inherit: true, Note: &Note{Keep: 10, Fine: true}, ApplyConfig: &ApplyConfig{Config: cfg}})
 }
 
 // The history of format 7 has only whole objects. It continues with fine patches, and needs no conversion.

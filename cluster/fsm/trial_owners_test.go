@@ -182,7 +182,7 @@ func TestASnapshotWithTheTrialsOfOwners(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Granted = nil // The file does not have these times.
-	if formatOf(s) != snapshotFormat || !bytes.Equal(snapshotOf(t, stored), snapshotOf(t, s)) {
+	if formatOf(s) != previousFormat || !bytes.Equal(snapshotOf(t, stored), snapshotOf(t, s)) {
 		t.Errorf("got\n%s\nwant\n%s", snapshotOf(t, stored), snapshotOf(t, s))
 	}
 }

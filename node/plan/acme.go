@@ -99,7 +99,7 @@ func AddChallenges(pc *proxy.Config, c config.Config, have map[string]fsm.ACMECe
 		}
 		extra := config.Listener{Name: "acme!" + vip, VIP: vip, Port: httpPort, Protocol: config.ProtocolHTTP} // no name in a document has a !
 		extra = config.Config{Listeners: []config.Listener{extra}}.Effective().Listeners[0]
-		own := proxyListener(extra, c.VIPs[at].Addresses, lineOf(c.AccessLog), nil)
+		own := proxyListener(extra, nil, c.VIPs[at].Addresses, lineOf(c.AccessLog), nil)
 		own.Challenged, own.Unrouted = true, []step.Step{&step.Respond{Status: 404}}
 		pc.Listeners = append(slices.Clip(pc.Listeners), own)
 	}

@@ -3,11 +3,15 @@ package plan
 import (
 	"cmp"
 	"encoding/json"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/config/schema"
 	"github.com/pharos-lb/pharos/cluster/config/variable"
+	"github.com/pharos-lb/pharos/node/inherit"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 )
 
@@ -15,8 +19,51 @@ var normalizations = map[config.PathNormalization]route.Normalization{
 	config.PathsKeepSlashes: route.KeepSlashes, config.PathsDecodeSlashes: route.DecodeSlashes, config.PathsMergeSlashes: route.MergeSlashes,
 }
 
+// withHeritage returns a configuration with all defaults, in which the routes have the settings that they inherit, and for each
+// listener, what these are.
+func withHeritage(c config.Config) (config.Config, [][]inherit.Heritage) {
+	written, all := c.Listeners, make([][]inherit.Heritage, len(c.Listeners))
+	c = c.Effective()
+	for at := range c.Listeners {
+		l := &c.Listeners[at]
+		all[at] = inherit.Of(&written[at])
+		for i, h := range all[at] {
+			r, own := &l.Routes[i], &written[at].Routes[i]
+			if h.WAF != nil && h.WAF != own.WAF {
+				r.WAF = filled(h.WAF)
+			}
+			if merged := own.Compress.Over(written[at].Compress); merged != own.Compress {
+				r.Compress = filled(merged)
+			}
+			if r.Owner != l.Owner && len(r.FailureHeaders) > 0 {
+				maps.DeleteFunc(r.FailureHeaders, func(name, _ string) bool { return hasHeader(l.FailureHeaders, name) })
+				maps.Copy(r.FailureHeaders, l.FailureHeaders)
+			}
+		}
+		for i, h := range all[at] { // Routes with the same pointer share a step.
+			if h.Auth != inherit.None {
+				l.Routes[i].Auth = l.Routes[h.Auth].Auth
+			}
+			if h.Firewall != inherit.None {
+				l.Routes[i].WAF = l.Routes[h.Firewall].WAF
+			}
+		}
+	}
+	return c, all
+}
+
+func filled[T any](settings *T) *T {
+	full := schema.DeepCopy(*settings)
+	schema.FillInAll(&full)
+	return &full
+}
+
+func hasHeader(headers map[string]string, name string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(headers)), func(one string) bool { return strings.EqualFold(one, name) })
+}
+
 // listenerAccess returns a listener's path normalization, and the guards that no request may bypass.
-func listenerAccess(l config.Listener) route.Access {
+func listenerAccess(l config.Listener, heritages []inherit.Heritage) route.Access {
 	a := route.Access{Normalization: normalizations[l.PathNormalization], Guards: make([]route.Guard, len(l.Routes))}
 	numbers := checkNumbers{byPointer: map[any]int32{}, byContent: map[string]int32{}}
 	guests := l // All routes of other owners pass the listener's auth and WAF, so only their own can differ.
@@ -26,6 +73,21 @@ func listenerAccess(l config.Listener) route.Access {
 			a.Guards[i] = guardOf(r, &l, numbers)
 		} else {
 			a.Guards[i] = guardOf(r, &guests, numbers)
+		}
+	}
+	for i, h := range heritages {
+		g := &a.Guards[i]
+		if h.Auth != inherit.None {
+			g.Inherited[route.Login], g.Replaces[route.Login] = true, false
+		}
+		if h.Firewall != inherit.None {
+			g.Inherited[route.Firewall] = true
+		}
+		for _, outer := range h.Firewalls {
+			g.Lifts = append(g.Lifts, a.Guards[outer].Checks[route.Firewall])
+		}
+		for _, limit := range h.Limits {
+			g.Lifts = append(g.Lifts, a.Guards[limit.Route].Checks[route.Limits+route.CheckKind(limit.Index)])
 		}
 	}
 	switch {
@@ -42,7 +104,8 @@ func listenerAccess(l config.Listener) route.Access {
 func guardOf(r *config.Route, l *config.Listener, numbers checkNumbers) route.Guard {
 	served := r.Pool != "" || len(r.Split) > 0
 	g := route.Guard{
-		Refuses:   r.Respond != nil && (r.Respond.Status >= 400 || r.Respond.Close),
+		Refuses:   r.Refuses(),
+		Fixed:     !r.Serves(),
 		Redirects: r.Redirect != nil,
 		Moves:     rewrittenPaths(r),
 		// File names have no empty segments, so they can differ from the normalized path unless slashes are merged.
@@ -54,19 +117,25 @@ func guardOf(r *config.Route, l *config.Listener, numbers checkNumbers) route.Gu
 	for _, share := range r.Split {
 		g.Pools = append(g.Pools, share.Pool)
 	}
-	if a := cmp.Or(r.Auth, l.Auth); a != nil && *a.Enabled {
+	if a := cmp.Or(r.Auth, l.Auth); a.On() {
 		g.Checks[route.Login], g.Inherited[route.Login] = numbers.of(a), r.Auth == nil
 	}
-	if w := cmp.Or(r.WAF, l.WAF); w != nil && *w.Enabled {
+	if w := cmp.Or(r.WAF, l.WAF); w.On() {
 		g.Checks[route.Firewall], g.Inherited[route.Firewall] = numbers.of(w), r.WAF == nil
 	}
-	if len(r.Limits) > 0 {
-		g.Checks[route.Limits] = numbers.of(&r.Limits)
+	for k := range r.Limits {
+		g.Checks[route.Limits+route.CheckKind(k)] = numbers.of(&r.Limits[k])
 	}
+	for k := range route.CheckKind(route.MostLimits) {
+		g.Replaces[route.Limits+k] = r.Limits != nil && len(r.Limits) == 0
+	}
+	g.Replaces[route.Login] = r.Auth != nil
+	g.Replaces[route.Firewall] = r.WAF != nil && !r.WAF.On()
+	g.Replaces[route.BodySize] = r.MaxBody != nil
 	if r.Ban > 0 {
 		g.Checks[route.Ban] = numbers.of(&r.Ban)
 	}
-	if r.MaxBody != nil && *r.MaxBody > 0 && (l.Limits.Body == 0 || *r.MaxBody < l.Limits.Body) {
+	if l.Lowers(r.MaxBody) {
 		g.Checks[route.BodySize] = numbers.of(r.MaxBody)
 	}
 	return g

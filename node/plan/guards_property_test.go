@@ -1,6 +1,11 @@
 package plan
 
 import (
+	"cmp"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"path"
 	"regexp"
@@ -9,6 +14,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/pharos-lb/pharos/cluster/config"
 )
 
 // The oracle in this file uses nothing of the router. It knows routes as predicates, and servers as ways to read a request.
@@ -50,7 +57,7 @@ func valueFacet(key string) facet {
 var facets = [facetCount]facet{
 	hostFacet: {
 		[]term{matching("host: www.a.com", `www\.a\.com`), matching("host: '*.a.com'", `.+\.a\.com`), matching("hosts: [www.a.com, b.com]", `www\.a\.com|b\.com`)},
-		[]string{"www.a.com", "api.a.com", "b.com", "c.com"},
+		[]string{"www.a.com", "api.a.com", "b.com", "c.com", "shop.a.com", "blog.a.com"},
 	},
 	pathFacet: {
 		[]term{
@@ -64,11 +71,16 @@ var facets = [facetCount]facet{
 	queryFacet:  valueFacet("query"), headerFacet: valueFacet("headers"), cookieFacet: valueFacet("cookies"),
 }
 
-// drawnRoute is a route with its guard: refuse, the user ANN or BOB, or none.
+// drawnRoute is a route with its guards.
 type drawnRoute struct {
 	terms [facetCount]term
-	guard string
+	guard string // refuse, the user ANN or BOB, OPEN, or none
+	waf   string // a key of firewalls
+	owner string // empty: the platform
 }
+
+// firewalls are the WAFs that a route can have. All of them share one rule set, or add none.
+var firewalls = map[string]string{"": "", "block": blocking, "adds": "waf: {max_time: 59s}", "off": "waf: {enabled: false}"}
 
 func drawGuardedRoute(t *rapid.T) (r drawnRoute) {
 	for i, f := range facets {
@@ -77,18 +89,74 @@ func drawGuardedRoute(t *rapid.T) (r drawnRoute) {
 			r.terms[i] = f.terms[rapid.IntRange(0, len(f.terms)-1).Draw(t, "term")]
 		}
 	}
-	r.guard = rapid.SampledFrom([]string{"", "refuse", "", "ANN", "", "BOB"}).Draw(t, "guard")
+	r.guard = rapid.SampledFrom([]string{"", "refuse", "", "ANN", "OPEN", "BOB"}).Draw(t, "guard")
+	if r.guard != "refuse" {
+		r.waf = rapid.SampledFrom([]string{"", "", "block", "adds", "off"}).Draw(t, "waf")
+	}
+	if rapid.IntRange(0, 3).Draw(t, "owned") == 3 {
+		r.owner = rapid.SampledFrom([]string{"shop", "blog"}).Draw(t, "owner")
+		r.terms[hostFacet] = matching("host: "+grants[r.owner], regexp.QuoteMeta(grants[r.owner]))
+	}
 	return r
 }
 
 func (r drawnRoute) String() string {
-	keys := []string{map[string]string{"": "pool: app", "refuse": "respond: {status: 403}", "ANN": "pool: app, ANN", "BOB": "pool: app, BOB"}[r.guard]}
-	for _, t := range r.terms {
-		if t.key != "" {
-			keys = append(keys, t.key)
-		}
+	keys := []string{"pool: of-" + cmp.Or(r.owner, "platform"), r.guard, firewalls[r.waf]}
+	if r.guard == "refuse" {
+		keys = []string{"respond: {status: 403}"}
 	}
-	return strings.Join(keys, ", ")
+	for _, t := range r.terms {
+		keys = append(keys, t.key)
+	}
+	return strings.Join(slices.DeleteFunc(keys, func(key string) bool { return key == "" }), ", ")
+}
+
+// grants has the host of each owner. Both are under a wildcard that the platform may use.
+var grants = map[string]string{"shop": "shop.a.com", "blog": "blog.a.com"}
+
+// objection is why a guard keeps a request out, with the test for an inner route that lifts it.
+type objection struct {
+	name  string
+	lifts func(inner drawnRoute) bool
+}
+
+func (r drawnRoute) objections(user string, attack bool) (all []objection) {
+	switch {
+	case r.guard == "refuse":
+		all = append(all, objection{"refusal", func(inner drawnRoute) bool { return inner.guard != "refuse" }})
+	case r.guard != "" && r.guard != "OPEN" && r.guard != user:
+		all = append(all, objection{"login", func(inner drawnRoute) bool { return inner.guard == "OPEN" || inner.guard == user }})
+	}
+	if r.waf == "block" && attack {
+		all = append(all, objection{"WAF", func(inner drawnRoute) bool { return inner.waf == "off" }})
+	}
+	return all
+}
+
+// takesAllOfAHost reports whether a route has no condition other than on the host.
+func (r drawnRoute) takesAllOfAHost() bool {
+	return !slices.ContainsFunc(r.terms[pathFacet:], func(t term) bool { return t.key != "" })
+}
+
+// excuses reports whether routes let a reading of a request past a guard, on its way to a server of an owner.
+func excuses(routes []drawnRoute, guard drawnRoute, o objection, reading [facetCount]string, owner string) bool {
+	some := func(is func(drawnRoute) bool) bool { return slices.ContainsFunc(routes, is) }
+	switch {
+	case guard.owner == owner:
+		return some(func(r drawnRoute) bool {
+			return r.owner == owner && o.lifts(r) && r.matches(reading) && r.inside(guard, reading[hostFacet])
+		})
+	case guard.owner != "":
+		return true // The platform's servers get what the owner's routes leave.
+	case o.name != "refusal" || !guard.takesAllOfAHost():
+		return false
+	}
+	forAllPaths := func(r drawnRoute) bool { return r.owner == "" && r.guard != "refuse" && r.terms[pathFacet].key == "" }
+	forUnknownHosts := guard.terms[hostFacet].key == "" &&
+		!some(func(r drawnRoute) bool {
+			return forAllPaths(r) && !r.takesAllOfAHost() && r.terms[hostFacet].holds(reading[hostFacet])
+		})
+	return forUnknownHosts || some(func(r drawnRoute) bool { return forAllPaths(r) && r.matches(reading) })
 }
 
 func (r drawnRoute) matches(request [facetCount]string) bool {
@@ -143,7 +211,8 @@ func drawUnusualPath(t *rapid.T) string {
 }
 
 // No server gets a request that a common reading puts behind a guard that it has not passed, unless a route inside the
-// guarded one lets it pass. An ordinary request that no guard matches gets to the server.
+// guarded one lifts that very guard. An ordinary request that no guard matches gets to a server, and to its owner's if that
+// has a route for it. An owner's server gets neither the request of another, nor a password of the platform.
 func TestNoReadingOfARequestIsBehindAGuardThatItDidNotPass(t *testing.T) {
 	t.Run("HTTP/1.1", func(t *testing.T) { checkReadings(t, newGuardRig(t)) })
 	t.Run("HTTP/3", func(t *testing.T) {
@@ -154,15 +223,31 @@ func TestNoReadingOfARequestIsBehindAGuardThatItDidNotPass(t *testing.T) {
 }
 
 func checkReadings(t *testing.T, g *guardRig) {
-	var reached, excepted, kept int
+	for _, owner := range []string{"platform", "shop", "blog"} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.WriteString(w, r.RequestURI+"@"+strings.TrimPrefix(owner, "platform")+"@"+r.Header.Get("Authorization"))
+		}))
+		t.Cleanup(server.Close)
+		g.pools += fmt.Sprintf("  - {name: of-%s, servers: [{name: s, address: %q}]}\n", owner, server.Listener.Addr())
+	}
+	var reached, excepted, kept, owned int
 	rapid.Check(t, func(t *rapid.T) {
-		routes := rapid.SliceOfNDistinct(rapid.Custom(drawGuardedRoute), 2, 6, func(r drawnRoute) string { r.guard = ""; return r.String() }).Draw(t, "routes")
+		routes := rapid.SliceOfNDistinct(rapid.Custom(drawGuardedRoute), 2, 6, func(r drawnRoute) string {
+			r.guard, r.waf = "", ""
+			return r.String()
+		}).Draw(t, "routes")
 		var texts []string
 		for _, r := range routes {
 			texts = append(texts, r.String())
 		}
+		texts = append(texts, "host: unused, pool: app, "+blocking) // It keeps the rule set compiled between the runs.
+		g.edit = func(c *config.Config) {
+			for i, r := range routes {
+				c.Listeners[0].Routes[i].Owner = r.owner
+			}
+		}
 		normalization := rapid.SampledFrom([]string{"strict", "strict", "keep_slashes", "decode_slashes"}).Draw(t, "normalization")
-		if !g.listen(t, "pool: app, path_normalization: "+normalization+",", texts...) {
+		if !g.listen(t, "pool: of-platform, path_normalization: "+normalization+",", texts...) {
 			t.Skip("a route can never match")
 		}
 		for range 40 {
@@ -175,39 +260,60 @@ func checkReadings(t *testing.T, g *guardRig) {
 			}
 			sent[pathFacet][0] = drawUnusualPath(t)
 			user := rapid.SampledFrom([]string{"Accept: */*", "ANN"}).Draw(t, "user")
+			attack := rapid.Bool().Draw(t, "attack")
 			request, fields := sent[methodFacet][0]+" "+sent[hostFacet][0]+sent[pathFacet][0]+"?v="+strings.Join(sent[queryFacet], "&v="), []string{user}
 			fields = append(fields, "Cookie: v="+strings.Join(sent[cookieFacet], "; v="), "v: "+strings.Join(sent[headerFacet], "\r\nv: "))
-			got, _, arrived := strings.Cut(g.ask(t, request, fields...), "?")
+			if attack {
+				request += "&q=attack"
+			}
+			got, rest, arrived := strings.Cut(g.ask(t, request, fields...), "?")
+			_, rest, _ = strings.Cut(rest, "@")
+			owner, password, _ := strings.Cut(rest, "@")
+			if owner != "" {
+				owned++
+				if grants[owner] != sent[hostFacet][0] {
+					t.Fatalf("%s arrived at a server of %s", request, owner)
+				}
+			}
 			ordinary := slices.Contains(facets[pathFacet].samples, sent[pathFacet][0])
 			if arrived {
 				reached++
 				sent[pathFacet] = pathReadings(got)
 			}
-			guarded := false
+			guarded, inspected, ownersRequest := false, false, true
 			for reading := range combinations(sent) {
-				passes := func(r drawnRoute) bool { return r.guard == "" || r.guard == user }
+				ownersRequest = ownersRequest && slices.ContainsFunc(routes, func(r drawnRoute) bool { return r.owner != "" && r.matches(reading) })
 				for _, guard := range routes {
-					if passes(guard) || !guard.matches(reading) {
+					if !guard.matches(reading) {
 						continue
 					}
-					guarded = true
-					if arrived && !slices.ContainsFunc(routes, func(r drawnRoute) bool { return passes(r) && r.matches(reading) && r.inside(guard, reading[hostFacet]) }) {
-						t.Fatalf("%s %q arrived as %s, which reads as %q, behind {%s}", request, fields, got, reading, guard)
+					inspected = inspected || guard.waf == "block" // The Core Rule Set finds more than the attack.
+					if owner != "" && guard.owner == "" && guard.guard == user && password != "" {
+						t.Fatalf("%s: the server of %s got the password for {%s}", request, owner, guard)
+					}
+					for _, o := range guard.objections(user, attack) {
+						guarded = true
+						if arrived && !excuses(routes, guard, o, reading, owner) {
+							t.Fatalf("%s %q arrived as %s at %q, which reads as %q, behind the %s of {%s}", request, fields, got, owner, reading, o.name, guard)
+						}
 					}
 				}
+			}
+			if arrived && ownersRequest && owner == "" {
+				t.Fatalf("%s %q arrived at a server of the platform", request, fields)
 			}
 			switch {
 			case arrived && guarded:
 				excepted++
 			case !arrived && guarded:
 				kept++
-			case !arrived && ordinary:
+			case !arrived && ordinary && !inspected:
 				t.Fatalf("%s %q got %s, although no guard matches it", request, fields, got)
 			}
 		}
 	})
-	if reached == 0 || excepted == 0 || kept == 0 {
-		t.Errorf("%d requests arrived, %d of them by an exception, and %d were kept out: each kind must occur", reached, excepted, kept)
+	if reached == 0 || excepted == 0 || kept == 0 || owned == 0 {
+		t.Errorf("%d requests arrived, %d of them by an exception and %d at an owner, and %d were kept out: each kind must occur", reached, excepted, owned, kept)
 	}
 }
 

@@ -74,7 +74,7 @@ func (g *guardRig) listen(t fatal, keys string, routes ...string) (accepted bool
 	for i, r := range routes {
 		text += fmt.Sprintf("      {name: r%d, %s},\n", i, r)
 	}
-	_, g.at, accepted = g.apply(t, strings.NewReplacer("ANN", g.logins["ann"], "BOB", g.logins["bob"]).Replace(text)+"    ]}\n")
+	_, g.at, accepted = g.apply(t, strings.NewReplacer("ANN", g.logins["ann"], "BOB", g.logins["bob"], "OPEN", "auth: {enabled: false}").Replace(text)+"    ]}\n")
 	return accepted
 }
 
@@ -169,7 +169,7 @@ func TestGuardsHoldForEveryWayToAResource(t *testing.T) {
 		routes     []string
 		asked      [][]string // the answer, the request, and its header lines
 	}{
-		{"the server gets the path that was matched", "pool: app,", []string{"path: /staff, pool: app, ANN", "path: /staff/public, pool: app"}, [][]string{
+		{"the server gets the path that was matched", "pool: app,", []string{"path: /staff, pool: app, ANN", "path: /staff/public, pool: app, OPEN"}, [][]string{
 			{"/open?a=/../", "GET x/staff/../open?a=/../"},
 			{"/open", "GET x/staff/%2e%2E/open"},
 			{"/", "GET x/staff/users/../.."},
@@ -184,7 +184,7 @@ func TestGuardsHoldForEveryWayToAResource(t *testing.T) {
 		{"a route for a host keeps the guards of paths", "", []string{
 			"path: /staff, pool: app, ANN", "path_exact: /internal, " + refuse, `path_regex: '.*\.env', ` + refuse, "methods: [GET], path: /export, " + refuse,
 			"path: /login, pool: app, limits: [{rate: 0.001, burst: 2}]", "path: /small, pool: app, max_body: 5", "path: /shop, pool: app, waf: {mode: block}",
-			"host: www, pool: app", "host: old, redirect: {host: www}", "host: www, path: /staff/open, pool: app", "host: own, pool: app, BOB", "path: /shop/a, pool: app",
+			"host: www, pool: app", "host: old, redirect: {host: www}", "host: www, path: /staff/open, pool: app, OPEN", "host: own, pool: app, BOB", "path: /shop/a, pool: app",
 		}, [][]string{
 			{"401", "GET www/staff"},
 			{"/staff", "GET www/staff", "ANN"},
@@ -213,9 +213,9 @@ func TestGuardsHoldForEveryWayToAResource(t *testing.T) {
 		{"a shared limit counts a request once", "", []string{
 			"path: /a, pool: app, limits: [{zone: z, rate: 0.001, burst: 2}, {rate: 1000}]", "host: www, pool: app, limits: [{zone: z, rate: 0.001, burst: 2}]",
 		}, [][]string{{"/a", "GET www/a"}, {"/a", "GET www/a"}, {"429", "GET www/a"}}},
-		{"a route inside a guarded one is an exception", "", []string{
-			refuse, "path: /in, " + refuse, "path: /in, sources: [192.0.2.0/24], pool: app", "path_regex: '/api/.*', pool: app, ANN", "path: /api/open, pool: app",
-			"host: '*.example.com', pool: app, ANN", "host: a.example.com, path: /a, pool: app", "hosts: [b.example.com, '*.c.example.com', other], pool: app",
+		{"a route inside a guarded one can be an exception", "", []string{
+			refuse, "path: /in, " + refuse, "path: /in, sources: [192.0.2.0/24], pool: app", "path_regex: '/api/.*', pool: app, ANN", "path: /api/open, pool: app, OPEN",
+			"host: '*.example.com', pool: app, ANN", "host: a.example.com, path: /a, pool: app, OPEN", "hosts: [b.example.com, '*.c.example.com', other], pool: app, OPEN",
 		}, [][]string{
 			{"/in", "GET x/in"},
 			{"/api/open/a", "GET x/api/open/a"},

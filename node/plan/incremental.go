@@ -28,7 +28,8 @@ func (t *Translation) Follow(d fsm.Desired, s Secrets) (proxy.Config, error) {
 	certificates := memo.Places(was.Certificates, is.Certificates, func(c *config.Certificate) string { return c.Name }, sameIssued(old, d))
 	operated := sameOperation(old.Servers, d.Servers)
 	pools := memo.Places(was.Pools, is.Pools, func(p *config.Pool) string { return p.Name }, operated)
-	sameSettings := reflect.DeepEqual(was.AccessLog, is.AccessLog) && reflect.DeepEqual(was.Tracing, is.Tracing)
+	sameSettings := reflect.DeepEqual(was.AccessLog, is.AccessLog) && reflect.DeepEqual(was.Tracing, is.Tracing) &&
+		(old.Inheritance == nil) == (d.Inheritance == nil)
 	moved := map[string]bool{} // These VIPs may have other addresses.
 	for _, v := range memo.Missing(is.VIPs, memo.Places(was.VIPs, is.VIPs, func(v *config.VIP) string { return v.Name }, nil)) {
 		moved[v.Name] = true

@@ -77,8 +77,43 @@ func TestOwnersOnASharedListener(t *testing.T) {
 		},
 		{
 			"the platform keeps the requests of a host that it names", "",
-			[]string{"host: '*.example', path: /login, APP", "host_regex: '.*', path: /sso, APP", "shop: path: /login/x, APP", "shop: APP"},
-			asks{"shop.example/login/x": "/login/x@", "shop.example/sso": "/sso@", "shop.example/x": "/x@shop", "shop.example//login": "400"},
+			[]string{"host: shop.example, path: /login, APP", "shop: path: /login/x, APP", "shop: APP"},
+			asks{"shop.example/login/x": "/login/x@", "shop.example/x": "/x@shop", "shop.example//login": "400"},
+		},
+		{
+			"a granted host wins over a wildcard, under its guards", "",
+			[]string{"host: '*.example', path: /login, APP, ANN", "host_regex: '.*', path: /sso, APP", "host: '*.example', APP", "shop: APP"},
+			asks{
+				"shop.example/login": "401", "shop.example/login, ANN": "/login@shop", "shop.example/sso": "/sso@shop", "shop.example/": "/@shop",
+				"other.example/login, ANN": "/login@",
+			},
+		},
+		{
+			"only the office may enter", "",
+			[]string{"path: /open, APP", "headers: [{name: X-Office, value: a}], APP", forbid, "shop: APP"},
+			asks{
+				"shop.example/": "403", "shop.example/open": "403", "shop.example/, X-Office: a": "/@shop", "shop.example/, X-Office: a, X-Office: b": "403",
+			},
+		},
+		{
+			"only the office may enter some hosts", "",
+			[]string{"host: '*.example', sources: [192.0.2.0/24], methods: [GET], cookies: [{name: a}], APP", "host: '*.example', " + forbid, "shop: APP"},
+			asks{"shop.example/": "403", "shop.example/, Cookie: a=b": "/@shop"},
+		},
+		{
+			"an office rule for another host or one path closes nothing", "",
+			[]string{"host: www, sources: [10.0.0.0/8], APP", "path: /metrics, sources: [10.0.0.0/8], APP", forbid, "shop: APP"},
+			asks{"shop.example/": "/@shop", "other.example/": "403"},
+		},
+		{
+			"a maintenance page for all hosts applies", "",
+			[]string{"host_regex: '.*', respond: {status: 503}", "shop: APP"},
+			asks{"shop.example/": "503"},
+		},
+		{
+			"an owner's routes inherit from each other", "",
+			[]string{"shop: path: /a/open, APP, OPEN", "shop: path: /a/b, APP", "shop: path: /a, APP, BOB"},
+			asks{"shop.example/a/b": "401", "shop.example/a/b, BOB": "/a/b@shop", "shop.example/a/open": "/a/open@shop"},
 		},
 		{
 			"a maintenance page hides routes without being refused", "",

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/node/inherit"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/frontend"
 	"github.com/pharos-lb/pharos/proxy/limit/sources"
@@ -25,7 +26,7 @@ import (
 // clear text.
 func ProxyConfig(c config.Config) proxy.Config {
 	written := c.Pools
-	c = c.Effective()
+	c, heritages := withHeritage(c)
 	addresses := make(map[string][]netip.Addr, len(c.VIPs))
 	for _, v := range c.VIPs {
 		addresses[v.Name] = v.Addresses
@@ -42,8 +43,8 @@ func ProxyConfig(c config.Config) proxy.Config {
 	}
 	out.CertificateFiles = certificateFiles(c)
 	line := lineOf(c.AccessLog)
-	for _, l := range c.Listeners {
-		out.Listeners = append(out.Listeners, proxyListener(l, addresses[l.VIP], line, c.Tracing))
+	for i, l := range c.Listeners {
+		out.Listeners = append(out.Listeners, proxyListener(l, heritages[i], addresses[l.VIP], line, c.Tracing))
 	}
 	for i, p := range c.Pools {
 		if len(p.Services) > 0 && written[i].SlowStart == nil { // In a rolling update, the last old pod would get nearly all traffic.
@@ -68,7 +69,7 @@ func certificateFiles(c config.Config) (all map[string]pairs.Source) {
 	return all
 }
 
-func proxyListener(l config.Listener, addresses []netip.Addr, line logLine, tracing *config.Tracing) proxy.Listener {
+func proxyListener(l config.Listener, heritages []inherit.Heritage, addresses []netip.Addr, line logLine, tracing *config.Tracing) proxy.Listener {
 	out := proxy.Listener{
 		Name: l.Name, Owner: l.Owner, Protocol: proxy.Protocol(l.Protocol), Pool: l.Pool,
 		Clients: clientLimits(l.ClientLimit), Openings: openings(l.ClientLimit), AcceptProxy: l.AcceptProxy,
@@ -89,13 +90,14 @@ func proxyListener(l config.Listener, addresses []netip.Addr, line logLine, trac
 		out.HTTP.LogFormat, out.HTTP.Noted = line.format, line.noted
 		out.Pace = l.GreedyClients == config.GreedyClientsPace
 		out.RoutesListed = l.RouteOrder == config.RouteOrderListed
-		out.Access = listenerAccess(l)
+		out.Access = listenerAccess(l, heritages)
 		out.Routes = slices.Grow(out.Routes, len(l.Routes))
 		for i := range l.Routes {
 			r := proxyRoute(&l.Routes[i], steps.Routes[i])
 			if r.Owner != l.Owner {
 				r.Match.Owner, r.Identity = r.Owner, steps.GuestIdentity[r.Owner]
 			}
+			r.ForGuests = steps.ForGuests[i]
 			out.Routes = append(out.Routes, r)
 		}
 	} else {

@@ -24,6 +24,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/diag"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/node/discovery/database"
+	"github.com/pharos-lb/pharos/node/inherit"
 	"github.com/pharos-lb/pharos/node/nodefile"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/policy"
@@ -34,7 +35,7 @@ import (
 // addresses the node has. They come from the parts that would have to run it. Refusals does
 // not check certificates whose keys are sealed.
 func Refusals(c config.Config) diag.FieldErrors {
-	return append(refusalsOf(c, proxy.Config.FieldErrors), plainKeyRefusals(c, fsm.State{})...)
+	return withGaps(append(refusalsOf(c, proxy.Config.FieldErrors), plainKeyRefusals(c, fsm.State{})...), c, config.Config{})
 }
 
 // EarlyRefusals returns Refusals for the document of a configuration. It begins at once on another CPU, while
@@ -63,7 +64,7 @@ func ClusterRefusals(c config.Config, state fsm.State, known []nodefile.Config, 
 	if err != nil {
 		return diag.FieldErrors{{Message: err.Error()}}
 	}
-	return append(refusalsOf(c, check, known...), plainKeyRefusals(c, state)...)
+	return withGaps(append(refusalsOf(c, check, known...), plainKeyRefusals(c, state)...), c, state.Snapshot.Config)
 }
 
 // refusalsOf does the same as Refusals, and also checks the configuration with the addresses
@@ -181,6 +182,27 @@ func speakerRefusals(c config.Config, node nodefile.Config) (faults diag.FieldEr
 		fault := diag.FieldError{Path: fmt.Sprintf("neighbors[%d].next_hops.%s", i, node.Name), Message: f.Problem}
 		if !slices.Contains(faults, fault) { // each VIP has the same next hop
 			faults = append(faults, fault)
+		}
+	}
+	return faults
+}
+
+// withGaps adds the settings that would go off silently. It spares those of the stored configuration, which an earlier release
+// has accepted, so that it can still be changed.
+func withGaps(faults diag.FieldErrors, c, stored config.Config) diag.FieldErrors {
+	if len(faults) > 0 { // The proxy reports routes that can never match, and the conditions of others may be invalid.
+		return faults
+	}
+	spared := sync.OnceValue(func() map[string]bool {
+		all := map[string]bool{}
+		for _, gap := range inherit.Gaps(stored) {
+			all[gap.ID] = true
+		}
+		return all
+	})
+	for _, gap := range inherit.Gaps(c) {
+		if !spared()[gap.ID] {
+			faults.Add(gap.FieldError)
 		}
 	}
 	return faults

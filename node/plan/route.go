@@ -7,35 +7,16 @@ import (
 	"slices"
 
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/node/inherit"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/frontend"
-	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/step"
 )
 
 func proxyRoute(r *config.Route, steps []step.Step) proxy.Route {
-	out := proxy.Route{Name: r.Name, Owner: r.Owner, Steps: steps, RetryOn: r.RetryOn, Ban: r.Ban, Match: route.Rule{
-		Hosts: r.Hosts, HostRegex: r.HostRegex, Methods: r.Methods, Sources: r.Sources,
-		Headers: conditions(r.Headers), Cookies: conditions(r.Cookies), Query: conditions(r.Query), QueryRegex: r.QueryRegex,
-	}}
+	out := proxy.Route{Name: r.Name, Owner: r.Owner, Steps: steps, RetryOn: r.RetryOn, Ban: r.Ban, Match: inherit.Rule(r)}
 	out.Overrides = frontend.Overrides{MaxBody: r.MaxBody, AddLength: r.AddContentLength, FailureHeaders: step.NewFailureHeaders(r)}
-	switch m := &out.Match; {
-	case r.PathExact != "":
-		m.Path, m.PathKind = r.PathExact, route.Exact
-	case r.PathRegex != "":
-		m.Path, m.PathKind = r.PathRegex, route.Regex
-	case r.Path != "":
-		m.Path, m.PathKind = r.Path, route.Prefix
-	}
-	for _, raw := range r.Raw {
-		out.Match.Raw = append(out.Match.Raw, route.Raw(raw))
-	}
-	for _, w := range r.When {
-		out.Match.When = append(out.Match.When, route.When{
-			Text: step.NewTemplate(w.Text), Equals: step.NewTemplate(w.Equals), Regex: w.Regex, Percent: w.Percent, Pool: w.Pool, Servers: max(w.Servers, 1), Not: w.Not,
-		})
-	}
 	for _, l := range r.Limits {
 		out.Limits = append(out.Limits, routeLimit(l))
 	}
@@ -73,14 +54,6 @@ func routeLimit(l config.RouteLimit) shed.ClientConfig {
 		c.Key, c.Name = shed.ByHeader, "Authorization"
 	}
 	return c
-}
-
-func conditions(all []config.Condition) []route.Field {
-	var out []route.Field
-	for _, c := range all {
-		out = append(out, route.Field{Name: c.Name, Value: c.Value, Regex: c.Regex, Absent: c.Absent, Compare: route.Compare(c.Compare)})
-	}
-	return out
 }
 
 // connectionRoute translates a route of a listener for TCP or TLS.

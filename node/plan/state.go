@@ -6,6 +6,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/node/inherit"
 	"github.com/pharos-lb/pharos/node/sharedkeys"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/policy/health"
@@ -26,7 +27,11 @@ type Secrets interface {
 // the shared keys. If this node cannot open a key, translate returns an error, since nothing
 // may be served without it.
 func Translate(d fsm.Desired, s Secrets) (proxy.Config, error) {
-	opened, err := s.OpenConfig(d.Snapshot.Config)
+	c := d.Snapshot.Config
+	if d.Inheritance == nil {
+		c = inherit.Migrated(c)
+	}
+	opened, err := s.OpenConfig(c)
 	if err != nil {
 		return proxy.Config{}, fmt.Errorf("decrypt the secrets: %w", err)
 	}

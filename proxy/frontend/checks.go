@@ -1,7 +1,6 @@
 package frontend
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/pharos-lb/pharos/proxy/policy/route"
@@ -47,35 +46,53 @@ func (s *Frontend) checks(rule int) *Checks {
 
 // StepsOf returns the steps that a request must pass after a decision. They must not be changed.
 func (s *Frontend) StepsOf(d *route.Decision) []step.Step {
-	own, tellers := s.Unrouted, s.UnroutedRefusalIndex
+	own, tellers, logins := s.Unrouted, s.UnroutedRefusalIndex, s.UnroutedRefusalIndex
 	if rule := s.Rule(d.Rule); rule != nil {
-		own, tellers = rule.Steps, rule.RefusalIndex
+		own, tellers, logins = rule.Steps, rule.RefusalIndex, rule.LoginIndex
 	}
 	if len(d.Checks) == 0 {
 		return own
 	}
-	return slices.Concat(own[:tellers], s.CheckSteps(d, 0), own[tellers:])
+	all := append(make([]step.Step, 0, len(own)+len(d.Checks)), own[:tellers]...)
+	all = s.appendChecks(all, d, 0, route.Ban, route.PlatformLogin)
+	all = append(all, own[tellers:logins]...)
+	all = s.appendChecks(all, d, 0, route.PlatformLogin, route.CheckKinds)
+	return append(all, own[logins:]...)
 }
 
 // CheckSteps returns the steps for the checks of a decision, except for the first checks, which the request has passed.
-func (s *Frontend) CheckSteps(d *route.Decision, passed int) (steps []step.Step) {
-	var counted []step.Step // Routes can share a limit, which must count a request once.
-	for _, c := range append([]route.Check{{Rule: d.Rule, Kind: route.Limits}}, d.Checks[:passed]...) {
-		if of := s.checks(c.Rule); of != nil {
-			counted = append(counted, of[c.Kind]...)
-		}
-	}
-	byKind := func(a, b route.Check) int { return cmp.Compare(a.Kind, b.Kind) }
-	for _, c := range slices.SortedStableFunc(slices.Values(d.Checks[passed:]), byKind) {
-		if of := s.checks(c.Rule); of != nil {
-			for _, one := range of[c.Kind] {
-				if !slices.ContainsFunc(counted, func(other step.Step) bool { return sameLimit(one, other) }) {
-					steps, counted = append(steps, one), append(counted, one)
+func (s *Frontend) CheckSteps(d *route.Decision, passed int) []step.Step {
+	return s.appendChecks(nil, d, passed, route.Ban, route.CheckKinds)
+}
+
+// appendChecks appends the steps for the checks of some kinds, by kind.
+func (s *Frontend) appendChecks(steps []step.Step, d *route.Decision, passed int, first, after route.CheckKind) []step.Step {
+	for kind := first; kind < after; kind++ {
+		for _, c := range d.Checks[passed:] {
+			if of := s.checks(c.Rule); c.Kind == kind && of != nil {
+				for _, one := range of[kind] {
+					if !kind.IsLimit() || !s.counts(d, passed, steps, one) {
+						steps = append(steps, one)
+					}
 				}
 			}
 		}
 	}
 	return steps
+}
+
+// counts reports whether a request is counted against a limit already. Routes can share a limit, which must count it once.
+func (s *Frontend) counts(d *route.Decision, passed int, steps []step.Step, limit step.Step) bool {
+	among := func(steps []step.Step) bool {
+		return slices.ContainsFunc(steps, func(other step.Step) bool { return sameLimit(limit, other) })
+	}
+	if own := s.checks(d.Rule); own != nil && slices.ContainsFunc(own[:], among) {
+		return true
+	}
+	return among(steps) || slices.ContainsFunc(d.Checks[:passed], func(c route.Check) bool {
+		of := s.checks(c.Rule)
+		return of != nil && among(of[c.Kind])
+	})
 }
 
 func sameLimit(a, b step.Step) bool {

@@ -201,6 +201,8 @@ type Rule struct {
 	Checks       *Checks       // those of Steps; nil: there are none
 	Rewrite      *step.Rewrite // that of Steps, or nil
 	RefusalIndex int           // This many of the first Steps log and trace. They also see requests that a check refuses.
+	LoginIndex   int           // This many come before the logins of other routes, since failed logins must count against the limits.
+	Withholder   step.Step     // that of Steps, or nil
 	Overrides
 	// Identity is like that of [HTTP], for the routes of one owner in another one's listener.
 	Identity []string

@@ -237,6 +237,9 @@ func (a *answer) fieldsOut(res *http1.Response) []http1.Field {
 	if res.Status >= 200 || res.Status == 101 {
 		out = x.affinity.appendCookie(out, x)
 	}
+	if len(x.frontend.HTTP.HSTS) > 0 && x.rule != nil && x.rule.Owner != x.frontend.Owner {
+		out = http1.Without(out, nameHSTS) // Browsers follow the first one (RFC 6797 section 8.1), and the platform's must hold.
+	}
 	if res.Status >= 200 {
 		if !dated && !edits.Drops(nameDate) {
 			out = append(out, http1.Field{Name: nameDate, Value: w.replies.Date(), Kind: http1.Date})

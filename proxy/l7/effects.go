@@ -14,8 +14,9 @@ import (
 
 // effects records the changes and callbacks that the steps of one request have asked for.
 type effects struct {
-	checks []route.Check // The request passes these checks of other routes too.
-	sent   []byte        // the client's target; nil: the request still has it
+	checks   []route.Check // The request passes these checks of other routes too.
+	sent     []byte        // the client's target; nil: the request still has it
+	withheld []http1.Field // the client's fields; nil: the request still has them all
 
 	target        []byte // the request target for the server; empty: the client's
 	host          string

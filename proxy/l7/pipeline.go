@@ -103,6 +103,9 @@ func (pl *pipeline) apply(r *step.Result, rest []step.Step) bool {
 	if r.RequestEdits != nil {
 		pl.wants().requestEdits = append(pl.wants().requestEdits, r.RequestEdits)
 	}
+	if r.Withhold != nil {
+		pl.withhold(r.Withhold)
+	}
 	if r.Gateway != nil {
 		pl.wants().gateway, pl.wants().variables = r.Gateway, r.Variables
 	}

@@ -77,7 +77,7 @@ func (pl *pipeline) guardReached(r *step.Result, rest []step.Step) bool {
 		return true
 	}
 	pl.wants().checks = d.Checks
-	pl.proceed(slices.Concat(x.frontend.CheckSteps(&d, len(before.Checks)), []step.Step{r.Reached.By}, rest))
+	pl.proceed(slices.Concat(pl.disclose(x.frontend.CheckSteps(&d, len(before.Checks))), []step.Step{r.Reached.By}, rest))
 	return true
 }
 

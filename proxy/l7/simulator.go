@@ -85,6 +85,7 @@ func NewSimulator(node, name string, of *frontend.Frontend) *Simulator {
 	for i, rule := range of.Rules {
 		own := frontend.Rule{Name: rule.Name, Match: rule.Match, Steps: r.watched(rule.Steps, true), Split: rule.Split}
 		own.Index, own.Checks, own.RefusalIndex, own.Rewrite = i, r.watchedChecks(rule.Checks), rule.RefusalIndex, rule.Rewrite
+		own.LoginIndex = rule.LoginIndex
 		own.MaxBody, own.FailureHeaders = rule.MaxBody, rule.FailureHeaders
 		for _, p := range rule.Targets {
 			own.Targets = append(own.Targets, twin(p))

@@ -154,6 +154,10 @@ type Result struct {
 	// nothing changes. An Answer or a Refusal gets only the Keep of ResponseEdits.
 	RequestEdits, ResponseEdits *Edits
 
+	// Withhold takes fields out of the request, so that later steps do not see them either: those that it hides, and those
+	// that earlier steps have removed or replaced; nil: all stay.
+	Withhold Withholder
+
 	// Mark lists in its Set the fields to add to each final response, including those that the proxy itself
 	// generates; nil: none. The last step that sets it wins.
 	Mark *Edits
@@ -197,6 +201,12 @@ type Result struct {
 	Ender Ender
 	// Witness is told how the request gets to servers; nil: the step does not need it. The last step that sets it wins.
 	Witness Witness
+}
+
+// Withholder hides fields of requests.
+type Withholder interface {
+	// Shown returns what remains of a field's value, and whether the field stays at all.
+	Shown(f http1.Field) (value []byte, shown bool)
 }
 
 // Reached names the resource that a step has found for a request, such as the index file of a directory. If its path has

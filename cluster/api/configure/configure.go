@@ -98,7 +98,10 @@ func (s *Service) apply(ctx context.Context, request *pharosv1.ApplyRequest, pre
 		endTurn = s.turn.take(ctx, s.Leader.LeaderWait)
 		defer endTurn()
 	}
-	state := s.Cluster.State()
+	state, err := s.Preparer.StateFor(ctx, request, part, s.Leader.Propose)
+	if err != nil {
+		return nil, err
+	}
 	present := state.Snapshot
 	if request.GetDryRun() {
 		part = state.Renewed(part)
@@ -108,7 +111,7 @@ func (s *Service) apply(ctx context.Context, request *pharosv1.ApplyRequest, pre
 	if refusal != nil && (request.GetDryRun() || request.Base != nil || status.Code(refusal) != codes.FailedPrecondition) {
 		return nil, refusal
 	}
-	response := &pharosv1.ApplyResponse{Version: present.Version, Changes: view.ChangesOf(note.Owner, present.Config, cfg)}
+	response := &pharosv1.ApplyResponse{Version: min(present.Version, s.Cluster.State().Snapshot.Version), Changes: view.ChangesOf(note.Owner, present.Config, cfg)}
 	response.Warnings = advice.ForChange(present.Config.Part(note.Owner), part, s.Peers.NodeNames(state))
 	if request.OfVersion != nil && note.Owner == config.Platform {
 		if owners := history.OwnersSince(state, request.GetOfVersion()); len(owners) > 0 {
@@ -149,7 +152,7 @@ func (s *Service) ApplyPart(ctx context.Context, owner string, base uint64, part
 	defer s.turn.take(ctx, s.Leader.LeaderWait)()
 	result, err := s.Leader.Replace(ctx, leader.Replacement{
 		Command: fsm.Command{By: s.Identity.Name(), Note: &fsm.Note{Owner: owner, Comment: comment}}, Part: part,
-		Compose: func(now fsm.State) (config.Config, error) { return s.Preparer.Compose(ctx, now, request, part) },
+		Compose: func(now fsm.State) (config.Config, error) { return s.Preparer.ComposeStored(ctx, now, request, part) },
 	})
 	return cmp.Or(err, apierr.Refused(result.Err()))
 }
@@ -202,7 +205,7 @@ func (s *Service) Set(ctx context.Context, request *pharosv1.SetRequest) (respon
 		response, err = s.apply(ctx, apply, func() (config.Config, int, error) {
 			state := s.Cluster.State()
 			base = state.Snapshot.Version
-			present, owner := state.Snapshot.Config, request.GetOwner()
+			present, owner := s.Written(state, state.Snapshot).Config, request.GetOwner()
 			part, size, err := s.Preparer.Edited(ctx, present, owner, edit)
 			if err != nil {
 				return part, size, err

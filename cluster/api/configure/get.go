@@ -21,13 +21,15 @@ import (
 
 // Get implements pharosv1.ControlServer.
 func (s *Service) Get(ctx context.Context, request *pharosv1.GetRequest) (*pharosv1.GetResponse, error) {
-	snapshot, owner := s.Cluster.State().Snapshot, request.GetOwner()
+	state, owner := s.Cluster.State(), request.GetOwner()
+	snapshot := state.Snapshot
 	if request.Version != nil {
 		var err error
-		if snapshot, err = history.ConfigOf(history.Of(s.Cluster.State(), owner), request.GetVersion()); err != nil {
+		if snapshot, err = history.ConfigOf(history.Of(state, owner), request.GetVersion()); err != nil {
 			return nil, err
 		}
 	}
+	snapshot = s.Written(state, snapshot)
 	if owner != config.Platform || !request.GetAllOwners() {
 		grant := snapshot.Config.Grant(owner)
 		if snapshot.Config = snapshot.Config.Part(owner); grant != nil && request.GetKind() == diff.KindOwner && !request.GetDocument() {

@@ -21,7 +21,9 @@ func ChangedSince(state fsm.State, owner string, version uint64) bool {
 		return false
 	}
 	return version > state.Snapshot.Version || version < state.Oldest() ||
-		slices.ContainsFunc(state.History, func(r fsm.Record) bool { return r.Version > version && r.Undo != nil && r.Owner == owner })
+		slices.ContainsFunc(state.History, func(r fsm.Record) bool {
+			return r.Version > version && r.Undo != nil && r.Owner == owner && !state.IsMigration(r.Version)
+		})
 }
 
 // CheckUndo returns an error if a configuration that was made from an earlier version would change what has changed
@@ -46,7 +48,7 @@ func CheckUndo(state fsm.State, owner string, from uint64, cfg config.Config) er
 		if r.Version <= from {
 			break
 		}
-		if r.Undo == nil || r.Owner != owner {
+		if r.Undo == nil || r.Owner != owner || state.IsMigration(r.Version) {
 			continue
 		}
 		var undone []string

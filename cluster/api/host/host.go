@@ -22,6 +22,21 @@ type Host struct {
 	Cluster  Cluster
 	Node     Node
 	Logger   *slog.Logger
+	Routes   Routes
+}
+
+// Routes migrates the routes of a cluster without fsm.Inheritance. Package node/inherit has the functions.
+type Routes struct {
+	Migrated   func(config.Config) config.Config
+	Unmigrated func(next, stored config.Config) (config.Config, bool)
+}
+
+// Written returns a stored version of the configuration as a document has it now.
+func (h Host) Written(state fsm.State, stored config.Snapshot) config.Snapshot {
+	if state.NeedsMigration(stored.Version) {
+		stored.Config = h.Routes.Migrated(stored.Config)
+	}
+	return stored
 }
 
 // Cluster gives this node access to the replicated state.

@@ -45,12 +45,15 @@ func (s *Service) NodePath(_ context.Context, request *pharosv1.ExplainPathReque
 
 // CompareRequests implements pharosv1.ControlServer.
 func (s *Service) CompareRequests(ctx context.Context, request *pharosv1.CompareRequestsRequest) (*pharosv1.CompareRequestsResponse, error) {
-	apply := &pharosv1.ApplyRequest{File: request.GetFile(), Document: request.GetDocument(), OfVersion: request.OfVersion, AllowEmpty: true, Force: true, Owner: request.GetOwner()}
+	apply := &pharosv1.ApplyRequest{File: request.GetFile(), Document: request.GetDocument(), OfVersion: request.OfVersion, AllowEmpty: true, Force: true, DryRun: true, Owner: request.GetOwner()}
 	cfg, err := s.preparer.Requested(ctx, apply)
 	if err != nil {
 		return nil, err
 	}
-	state := s.Cluster.State()
+	state, err := s.preparer.StateFor(ctx, apply, cfg, nil)
+	if err != nil {
+		return nil, err
+	}
 	if cfg, err = s.preparer.Compose(ctx, state, apply, cfg); err != nil {
 		return nil, err
 	}
@@ -60,6 +63,7 @@ func (s *Service) CompareRequests(ctx context.Context, request *pharosv1.Compare
 			return nil, err
 		}
 	}
+	cfg = s.Written(state, config.Snapshot{Version: state.Snapshot.Version, Config: cfg}).Config
 	part, err := json.Marshal(config.Config{VIPs: cfg.VIPs, Listeners: cfg.Listeners})
 	if err != nil {
 		return nil, err

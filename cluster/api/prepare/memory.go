@@ -51,7 +51,7 @@ const (
 func ruleSets(c config.Config) int {
 	known := map[string]bool{}
 	note := func(w *config.WAF) {
-		if w == nil || w.Enabled != nil && !*w.Enabled {
+		if !w.On() {
 			return
 		}
 		rules := *w
@@ -63,7 +63,9 @@ func ruleSets(c config.Config) int {
 		l := &c.Listeners[i]
 		note(l.WAF)
 		for k := range l.Routes {
-			note(l.Routes[k].WAF)
+			if w := l.Routes[k].WAF; w != nil {
+				note(w.Over(l.WAF))
+			}
 		}
 	}
 	return len(known)

@@ -35,9 +35,8 @@ func checkNotKubernetes(cfg config.Config, owner string) error {
 	return nil
 }
 
-// Compose returns the valid configuration that a state has after a request. part is the result of Requested or Edited.
-// It returns gRPC statuses as errors.
-func (p *Preparer) Compose(ctx context.Context, state fsm.State, request *pharosv1.ApplyRequest, part config.Config) (config.Config, error) {
+// ComposeStored is like Compose, for a part in the form in which the state stores it.
+func (p *Preparer) ComposeStored(ctx context.Context, state fsm.State, request *pharosv1.ApplyRequest, part config.Config) (config.Config, error) {
 	present, owner := state.Snapshot.Config, request.GetOwner()
 	if err := CheckOwner(present, owner); err != nil {
 		return present, err

@@ -88,7 +88,7 @@ func (p *Preparer) requested(ctx context.Context, request *pharosv1.ApplyRequest
 			return config.Config{}, status.Error(codes.InvalidArgument, "a request can have a document or a version, but not both")
 		}
 		snapshot, err := history.ConfigOf(history.Of(p.Cluster.State(), owner), request.GetOfVersion())
-		part := snapshot.Config.Part(owner)
+		part := p.Written(p.Cluster.State(), snapshot).Config.Part(owner)
 		if fieldErrs := p.firewallsFit(part); len(fieldErrs) > 0 {
 			err = apierr.Invalid(fieldErrs)
 		}

@@ -32,7 +32,7 @@ func (p *Preparer) CheckTrials(ctx context.Context, state fsm.State, request *ph
 		}
 		then := state
 		then.Desired = tried.WithTrials()
-		_, err = p.Compose(ctx, then, request, part)
+		_, err = p.ComposeStored(ctx, then, request, part)
 		return err
 	}
 	outcomes := [][]*fsm.Trial{others}

@@ -111,9 +111,11 @@ func (s *Service) BeginTrial(ctx context.Context, request *pharosv1.BeginTrialRe
 // state that was present, and the whole configuration with that part. Of a dry run, it makes only the checks.
 func (s *Service) beginTrial(ctx context.Context, command fsm.Command, request *pharosv1.ApplyRequest, part config.Config) (result fsm.Result, state fsm.State, cfg config.Config, err error) {
 	for owner := request.GetOwner(); ; s.Leader.CatchUp(ctx, result.Revision) { // It repeats if another change came first.
-		state = s.Cluster.State()
-		if t := state.TrialOf(owner); t.RunsAt(time.Now()) {
+		if t := s.Cluster.State().TrialOf(owner); t.RunsAt(time.Now()) {
 			return result, state, cfg, status.Errorf(codes.FailedPrecondition, "%v: %s", fsm.ErrTrialRuns, t.Waits())
+		}
+		if state, err = s.Preparer.StateFor(ctx, request, part, s.Leader.Propose); err != nil {
+			return result, state, cfg, err
 		}
 		if cfg, err = s.Preparer.Compose(ctx, state, request, part); err != nil {
 			return result, state, cfg, err

@@ -222,7 +222,8 @@ func eachLeaf(prefix string, n *yamldoc.Node, visit func(leaf)) {
 		switch {
 		case value.Kind == yamldoc.Mapping && len(value.Pairs) > 0:
 			eachLeaf(path+".", value, visit)
-		case value.Kind == yamldoc.List && len(value.Items) == 0: // a pool's servers, which are objects of their own
+		case value.Kind == yamldoc.List && value.Items == nil: // A list that is empty, but not nil, turns off what would be inherited.
+		case value.Kind == yamldoc.List && len(value.Items) == 0 && n.Pairs[i].Key == "servers": // They are objects of their own.
 		default:
 			visit(leaf{path, value.Flow(), value})
 		}

@@ -76,6 +76,14 @@ func competingRoutes(was, is *config.Listener) []config.Route {
 	general := func(r *config.Route) bool {
 		return len(r.Hosts) == 0 || slices.ContainsFunc(r.Hosts, func(host string) bool { return strings.HasPrefix(host, "*") })
 	}
+	routes := objects.IndexesByName(is.Routes)
+	for i := range was.Routes { // An inner route's exclusions may name the rules of a WAF that is gone, or has moved.
+		if r := &was.Routes[i]; r.WAF != nil {
+			if at, stays := routes[r.Name]; !stays || !slices.Equal(r.Hosts, is.Routes[at].Hosts) {
+				return is.Routes
+			}
+		}
+	}
 	hosts, last := map[string]bool{}, -1
 	for i, at := range objects.Match(was.Routes, is.Routes) {
 		switch r := &is.Routes[i]; {

@@ -188,7 +188,7 @@ func (r *Decoder) list(path string, n yamldoc.Node, to reflect.Value, f *Field) 
 		r.wrong(path, n, "is %s, must be %s", n.Kind, listShape(n, to.Type().Elem()))
 		return
 	}
-	if len(n.Items) == 0 {
+	if len(n.Items) == 0 && !f.KeepsEmpty {
 		return
 	}
 	all := reflect.MakeSlice(to.Type(), len(n.Items), len(n.Items))

@@ -68,3 +68,14 @@ func FillIn(record any) { fill(reflect.ValueOf(record).Elem(), false, "") }
 
 // FillInAll does the same, and sets defaults that are not stored, too.
 func FillInAll(record any) { fill(reflect.ValueOf(record).Elem(), true, "") }
+
+// Over returns a copy of a record in which each key that is not set has the value of a wider record.
+func Over[T any](record, wider T) T {
+	own, other := reflect.ValueOf(&record).Elem(), reflect.ValueOf(wider)
+	for _, f := range Of(own.Type()).Fields {
+		if own.Field(f.Index).IsZero() {
+			own.Field(f.Index).Set(other.Field(f.Index))
+		}
+	}
+	return record
+}

@@ -37,7 +37,8 @@ import (
 //	max       the largest number of elements in a list or mapping, or of bytes in a text
 //	ref       the list with the object to which the field refers by its name
 //	least     what a list must have, if it must not be empty
-//	empty     "ok" if an empty list or mapping has the same meaning as none
+//	empty     "ok" if an empty list or mapping has the same meaning as none; "kept" if an empty list turns off
+//	          what its record would inherit
 //	null      advice on what to write instead of a key without a value
 //	always    the field is written even if it is zero
 //	statuses  the field is a list of HTTP statuses, in which ranges are allowed
@@ -85,6 +86,7 @@ type Field struct {
 	Required, Filled       bool
 	Always, emptyOK, Whole bool
 	Statuses, Single       bool
+	KeepsEmpty             bool
 	refers, Nested         bool // its value refers to other memory; it contains records
 	Bounds                 *Bounds
 	Protocols, Words       []string
@@ -152,7 +154,7 @@ func fieldOf(index int, s reflect.StructField) Field {
 		Index: index, Typ: s.Type,
 		Key: s.Tag.Get("json"), alias: s.Tag.Get("alias"),
 		Required: s.Tag.Get("required") == "true", Filled: s.Tag.Get("filled") == "true",
-		Always: s.Tag.Get("always") == "true", emptyOK: s.Tag.Get("empty") == "ok",
+		Always: s.Tag.Get("always") == "true", emptyOK: s.Tag.Get("empty") != "", KeepsEmpty: s.Tag.Get("empty") == "kept",
 		Whole: s.Tag.Get("whole") == "true", Statuses: s.Tag.Get("statuses") == "true", Single: s.Tag.Get("single") == "ok",
 		Protocols: strings.Fields(s.Tag.Get("for")), Words: strings.Fields(s.Tag.Get("words")),
 		Format: s.Tag.Get("format"), Keys: s.Tag.Get("keys"), Unit: s.Tag.Get("unit"),

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/node/inherit"
 )
 
 // ErrNoVIP says that no file names the address that clients connect to.
@@ -84,6 +85,7 @@ func (d *Draft) Config(vips []netip.Addr) (c config.Config, comments map[string]
 			}
 			placed := withShortNameLists(l.Listener)
 			placed.VIP = vip.Name
+			notes := withoutHiddenGuards(&placed, l.Comments)
 			if l.Local {
 				keepLocal(&placed, vip)
 			}
@@ -93,7 +95,7 @@ func (d *Draft) Config(vips []netip.Addr) (c config.Config, comments map[string]
 			if i > 0 {
 				placed.Name = d.name("listener", l.Name+"-"+vip.Name)
 			}
-			keep("listeners", len(c.Listeners), l.Comments)
+			keep("listeners", len(c.Listeners), notes)
 			if !l.Local && !l.hasHops && namesLoopback(&placed) {
 				keep("listeners", len(c.Listeners), Comments{"vip": {loopbackAdvice}})
 			}
@@ -107,7 +109,7 @@ func (d *Draft) Config(vips []netip.Addr) (c config.Config, comments map[string]
 		c.Pools = append(c.Pools, p.Pool)
 		keep("pools", i, p.Comments)
 	}
-	return c, comments, nil
+	return inherit.Isolated(c), comments, nil
 }
 
 // placeFixed finds VIPs for the listeners with a fixed address. If other VIPs are named, that address is probably the old

@@ -35,7 +35,7 @@ func (t *Table) eachCandidate(h uint32, path []byte, r Request, repeated bool, v
 	}
 	for ; h != 0; h = t.hosts[h].up {
 		at := &t.hosts[h]
-		if at.root != 0 && path[0] == '/' { // not "*"
+		if at.root != 0 && len(path) > 0 && path[0] == '/' { // not "*"
 			n, whole := t.walk(at.root, path[1:])
 			if stage++; whole {
 				list(&t.nodes[n].exact, 0)

@@ -50,7 +50,7 @@ func (t *Table) Reach(r Request, d Decision, path []byte) Decision {
 		return d
 	}
 	i := t.inquire(t.host(r.Host()), r, d)
-	if other := t.find(i.host, path, r); other == d.Rule || other != None && d.Rule != None && !inside(&t.rules[d.Rule], &t.rules[other]) {
+	if other := t.find(i.host, path, r); other == d.Rule || other != None && d.Rule != None && !new(comparer).inside(&t.rules[d.Rule], new(widened(t.rules[other]))) {
 		i.reading(path, other)
 	}
 	return i.decision()
@@ -95,7 +95,7 @@ func (i *inquiry) unusual(path []byte) Decision {
 	defer scratches.Put(s)
 	own, why := n.reading(s.a[:0], path)
 	if why != Found { // Find has not needed the path, but a guard may.
-		if guarded && t.hosts[i.host].pathsUp && (i.repeated || t.overlaps.comparePaths(i.r)) {
+		if guarded && t.hosts[i.host].pathsUp && (i.repeated || t.comparePaths(i.r)) {
 			return Decision{Rule: None, Reason: why}
 		}
 		i.resource(path, i.Rule)
@@ -202,17 +202,18 @@ func (i *inquiry) reading(path []byte, rule int) {
 func (i *inquiry) takenBy(rule int, path []byte) {
 	g := i.t.access.guard(rule)
 	if rule != i.Rule {
-		i.demand(rule, *g)
+		i.demand(rule, *g, rule)
 	}
 	if g.admits() && i.t.overlaps != nil {
-		i.eachOverlap(rule, path, func(other int) { i.demand(other, i.t.access.guard(other).own()) })
+		i.demandOverlaps(rule, path)
 	}
 }
 
-// demand adds the checks of a rule's guard that the request does not have to pass yet.
-func (i *inquiry) demand(rule int, g Guard) {
+// demand adds the checks of a rule's guard that the request does not have to pass yet. protected is that rule,
+// or one that inherits the guard.
+func (i *inquiry) demand(rule int, g Guard, protected int) {
 	if i.moved {
-		if g = g.own(); !g.restricts() || !i.t.reaches(i.Rule, rule) {
+		if g = g.own(); !g.restricts() || !i.t.reaches(i.Rule, rule) && !i.t.reaches(i.Rule, protected) {
 			return
 		}
 	}

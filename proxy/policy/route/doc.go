@@ -96,11 +96,11 @@
 // [Table.Decide] keeps a request from bypassing the [Guard] of a rule that does not take it. If that rule refuses,
 // it takes the request. Otherwise the request must pass its checks too. That holds for:
 //
-//   - each guarded rule that also matches, unless a rule that lies entirely inside it takes the request, or would take it
-//     from the guarded rule. A rule with several hosts counts as one rule for each. Here, a guard ignores the letter case of
-//     the path and a final slash, and GET includes HEAD. In the listed
-//     order, the order itself says which rule is the exception, so this item does not apply. Nor does it to a refusal
-//     that matches only while a pool is down.
+//   - each guarded rule that also matches. Here, a guard ignores the letter case of the path and a final slash, and GET
+//     includes HEAD. If a rule that lies entirely inside it takes the request, or would take it from the guarded rule, only
+//     what that inner rule inherits remains: no refusal, no ban, and no check that it replaces or lifts. A rule with several
+//     hosts counts as one rule for each. In the listed order, only inner rules get the guards of other rules. A refusal that
+//     matches only while a pool is down applies to no other rule.
 //   - each rule that would take the request by another value of a repeated header field, cookie or parameter, unless
 //     the condition says which value counts; or by another spelling of the method, or of the name of a cookie or parameter.
 //   - the rules that forward to the same pool, or refuse, and match a rewritten path: see [Table.Move].
@@ -117,11 +117,11 @@
 //
 // The rules of each Owner form a table of their own, and so do those without one, which are the platform's. A request
 // meets the rules of at most one owner: the one with the most specific host for it. The platform's table alone decides
-// if one of its rules with a host matches, or if none of the owner's does.
+// if one of its rules matches that has the exact host, or a narrower wildcard than the owner's; or if none of the owner's does.
 //
 // Otherwise the owner's table decides, and the guard of every rule of the platform that matches applies too, also to a
 // rewritten path. There are no exceptions to these, since the platform has written its exceptions for its own servers.
-// Only a refusal without any condition does not apply: it is for unknown hosts.
+// Only a refusal of whole hosts has them: see entrance.
 //
 // # Cost
 //

@@ -16,18 +16,25 @@ type extent struct {
 	hosts map[string]bool // Wildcards are without their asterisk.
 }
 
-func extentInside(inner Rule, guarded *Rule) extent {
+// comparer compares rules by the requests that they match. The zero value is ready for one goroutine.
+type comparer struct {
+	// Among many pairs of regexes, one sample of each settles most, and much sooner than their automata.
+	samples  map[string][]byte
+	compiled map[string]*dfa.Regexp // An invalid regex has nil.
+}
+
+func (c *comparer) extent(inner, guarded *Rule) extent {
 	hostless := *guarded
 	hostless.Hosts, hostless.HostRegex = nil, ""
 	switch {
-	case !inside(&inner, &hostless):
+	case !c.inside(inner, &hostless):
 		return extent{}
-	case hostsInside(&inner, guarded):
+	case c.hostsInside(inner, guarded):
 		return extent{all: true}
 	}
 	e := extent{hosts: map[string]bool{}}
 	for _, host := range inner.Hosts {
-		if hostsInside(&Rule{Hosts: []string{host}}, guarded) {
+		if c.hostsInside(&Rule{Hosts: []string{host}}, guarded) {
 			e.hosts[strings.TrimPrefix(canonicalHost(host), "*")] = true
 		}
 	}
@@ -44,18 +51,17 @@ func (e extent) has(host []byte) bool {
 	return e.all
 }
 
-// inside reports whether the guarded rule outer matches every request that inner matches. If it cannot tell, it reports false.
-func inside(inner, guarded *Rule) bool {
-	outer := widened(*guarded)
-	return hostsInside(inner, &outer) && pathInside(inner, &outer) &&
+// inside reports whether outer matches every request that inner matches. If it cannot tell, it reports false.
+func (c *comparer) inside(inner, outer *Rule) bool {
+	return c.hostsInside(inner, outer) && c.pathInside(inner, outer) &&
 		alternativesInside(inner.Methods, outer.Methods, func(in, out string) bool { return in == out }) &&
 		alternativesInside(inner.Sources, outer.Sources, func(in, out netip.Prefix) bool { return out.Bits() <= in.Bits() && out.Contains(in.Addr()) }) &&
-		conditionsImply(inner.Headers, outer.Headers, func(in, out Field) bool { return strings.EqualFold(in.Name, out.Name) && in.implies(out) }) &&
-		conditionsImply(inner.Cookies, outer.Cookies, func(in, out Field) bool { return in.Name == out.Name && in.implies(out) }) &&
-		conditionsImply(inner.Query, outer.Query, func(in, out Field) bool { return in.Name == out.Name && in.implies(out) }) &&
+		conditionsImply(inner.Headers, outer.Headers, func(in, out Field) bool { return strings.EqualFold(in.Name, out.Name) && c.implies(in, out) }) &&
+		conditionsImply(inner.Cookies, outer.Cookies, func(in, out Field) bool { return in.Name == out.Name && c.implies(in, out) }) &&
+		conditionsImply(inner.Query, outer.Query, func(in, out Field) bool { return in.Name == out.Name && c.implies(in, out) }) &&
 		conditionsImply(inner.Raw, outer.Raw, func(in, out Raw) bool { return in == out }) &&
 		conditionsImply(inner.When, outer.When, func(in, out When) bool { return in.says() == out.says() }) &&
-		(outer.QueryRegex == "" || inner.QueryRegex != "" && regexInside(inner.QueryRegex, outer.QueryRegex))
+		(outer.QueryRegex == "" || inner.QueryRegex != "" && c.regexInside(inner.QueryRegex, outer.QueryRegex))
 }
 
 // alternativesInside compares two lists of which one element must match. An empty list matches everything.
@@ -72,11 +78,17 @@ func conditionsImply[T any](inner, outer []T, implies func(in, out T) bool) bool
 	})
 }
 
-func regexInside(inner, outer string) bool {
-	return inner == outer || dfa.Includes(Whole(outer), Whole(inner))
+func (c *comparer) regexInside(inner, outer string) bool {
+	if inner == outer {
+		return true
+	}
+	if sample, regex := c.sample(inner), c.regex(outer); sample != nil && regex != nil && !regex.Match(sample) {
+		return false
+	}
+	return dfa.Includes(Whole(outer), Whole(inner))
 }
 
-func hostsInside(inner, outer *Rule) bool {
+func (c *comparer) hostsInside(inner, outer *Rule) bool {
 	named := alternativesInside(inner.Hosts, outer.Hosts, func(in, out string) bool {
 		domain, wild := strings.CutPrefix(canonicalHost(out), "*")
 		return canonicalHost(in) == domain || wild && strings.HasSuffix(canonicalHost(in), domain)
@@ -84,21 +96,21 @@ func hostsInside(inner, outer *Rule) bool {
 	if !named || outer.HostRegex == "" {
 		return named
 	}
-	return inner.HostRegex != "" && regexInside(inner.HostRegex, outer.HostRegex) ||
+	return inner.HostRegex != "" && c.regexInside(inner.HostRegex, outer.HostRegex) ||
 		alternativesInside(inner.Hosts, []string{outer.HostRegex}, func(in, out string) bool {
-			return regexInside(strings.Replace(regexp.QuoteMeta(canonicalHost(in)), `\*`, ".+", 1), out)
+			return c.regexInside(strings.Replace(regexp.QuoteMeta(canonicalHost(in)), `\*`, ".+", 1), out)
 		})
 }
 
 // pathInside compares the paths of two rules. outer is widened, so its path ignores letter case unless it is a regex.
-func pathInside(inner, outer *Rule) bool {
+func (c *comparer) pathInside(inner, outer *Rule) bool {
 	switch {
 	case outer.pathRegex() == "/.*":
 		return true
 	case outer.PathKind == Regex:
-		return regexInside(inner.pathRegex(), outer.Path) || regexInside(inner.pathRegex(), "(?:"+outer.Path+")/?")
+		return c.regexInside(inner.pathRegex(), outer.Path) || c.regexInside(inner.pathRegex(), "(?:"+outer.Path+")/?")
 	case inner.Path == "" || inner.PathKind == Regex:
-		return regexInside(inner.pathRegex(), "(?i)"+outer.pathRegex())
+		return c.regexInside(inner.pathRegex(), "(?i)"+outer.pathRegex())
 	}
 	in, out := rulePath(widened(*inner)), rulePath(*outer)
 	if outer.PathKind == Exact {
@@ -121,7 +133,7 @@ func (r *Rule) pathRegex() string {
 }
 
 // implies reports whether other holds whenever f does. Both have the same name.
-func (f Field) implies(other Field) bool {
+func (c *comparer) implies(f, other Field) bool {
 	switch {
 	case f.Absent || other.Absent:
 		return f.Absent == other.Absent
@@ -132,7 +144,7 @@ func (f Field) implies(other Field) bool {
 	case other.Value != "":
 		return f.Value == other.Value
 	case f.Value != "":
-		return regexInside(regexp.QuoteMeta(f.Value), other.Regex)
+		return c.regexInside(regexp.QuoteMeta(f.Value), other.Regex)
 	}
-	return f.Regex != "" && regexInside(f.Regex, other.Regex)
+	return f.Regex != "" && c.regexInside(f.Regex, other.Regex)
 }

@@ -81,7 +81,7 @@ func (t *Table) reaches(mover, rule int) bool {
 	into, known := t.moves.compared.Load(pair)
 	if !known {
 		outer := widened(t.rules[rule])
-		into = pathInside(from.Moves, &outer)
+		into = new(comparer).pathInside(from.Moves, &outer)
 		t.moves.compared.Store(pair, into)
 	}
 	return !into.(bool)

@@ -16,11 +16,14 @@ type overlaps struct {
 }
 
 // newOverlaps returns nil if no rule has a guard of its own.
-func newOverlaps(rules []Rule, a *Access) *overlaps {
+func newOverlaps(rules []Rule, a *Access, listed bool) *overlaps {
 	d := newDraft(0)
 	d.all = true
 	for i, g := range a.Guards {
-		if !g.own().restricts() || g.Refuses && rules[i].isFallback() {
+		if listed {
+			g = g.heritable()
+		}
+		if !g.own().restricts() || a.Guards[i].Refuses && rules[i].isFallback() {
 			continue
 		}
 		d.add(i, widened(rules[i]))
@@ -49,20 +52,19 @@ func widened(r Rule) Rule {
 	return r
 }
 
-// comparePaths reports whether a guarded rule for the request's host has a path. o may be nil.
-func (o *overlaps) comparePaths(r Request) bool {
-	return o != nil && o.guarded.hosts[o.guarded.host(r.Host())].pathsUp
+// comparePaths reports whether a guarded rule with a path may apply to a request whose own rule has none.
+func (t *Table) comparePaths(r Request) bool {
+	o := t.overlaps
+	return o != nil && !t.listed && o.guarded.hosts[o.guarded.host(r.Host())].pathsUp
 }
 
-// eachOverlap calls visit for the guarded rules that match, unless the request is an exception to them. It may visit a
-// rule several times.
-func (i *inquiry) eachOverlap(taken int, path []byte, visit func(rule int)) {
+// demandOverlaps collects the demands of the guarded rules that match a request which another rule takes.
+func (i *inquiry) demandOverlaps(taken int, path []byte) {
 	o, r, repeated := i.t.overlaps, i.r, i.repeated
 	h := o.guarded.host(r.Host())
 	try := func(e entry, _ rank) {
-		rule := int(e.rule)
-		if rule != taken && e.condition.matches(r, repeated) && (i.t.absolute || !i.inside(taken, rule) && !i.excepted(rule, path)) {
-			visit(rule)
+		if rule := int(e.rule); rule != taken && e.condition.matches(r, repeated) {
+			i.demandOverlap(taken, rule, path)
 		}
 	}
 	spelled := func(path []byte) {
@@ -79,18 +81,53 @@ func (i *inquiry) eachOverlap(taken int, path []byte, visit func(rule int)) {
 	}
 }
 
-// excepted reports whether a rule inside a guarded one would take the request from it, if a third rule did not.
-func (i *inquiry) excepted(guarded int, path []byte) bool {
-	guard, exception := rank(math.MaxUint64), rank(math.MaxUint64)
+// demandOverlap adds what remains of a guard for a request that another rule takes.
+func (i *inquiry) demandOverlap(taken, guarded int, path []byte) {
+	g := i.t.access.guard(guarded).own()
+	if i.t.absolute {
+		i.demand(guarded, g, guarded)
+		return
+	}
+	protected := guarded
+	switch inner := i.t.access.guard(taken); {
+	case i.inside(taken, guarded):
+		g.passTo(inner)
+		if inner.Fixed {
+			g.Checks[Firewall] = 0
+		}
+		protected = taken
+	case i.t.listed:
+		return
+	}
+	if g.restricts() {
+		i.except(&g, guarded, path)
+		i.demand(guarded, g, protected)
+	}
+}
+
+// except reduces a guard by each rule inside it that would take the request from it, if a third rule did not.
+func (i *inquiry) except(g *Guard, guarded int, path []byte) {
+	own := rank(math.MaxUint64)
 	i.t.eachCandidate(i.host, path, i.r, false, func(e entry, at rank) {
-		switch rule := int(e.rule); {
-		case rule == guarded:
-			guard = min(guard, at)
-		case at < exception && i.t.access.guard(rule).admits() && e.condition.outcome(i.r) == always && i.inside(rule, guarded):
-			exception = at
+		if int(e.rule) == guarded {
+			own = min(own, at)
 		}
 	})
-	return exception < guard
+	i.t.eachCandidate(i.host, path, i.r, false, func(e entry, at rank) {
+		inner := i.t.access.guard(int(e.rule))
+		if at < own && inner.admits() && e.condition.outcome(i.r) == always && i.inside(int(e.rule), guarded) {
+			g.passTo(inner)
+			i.keepReplacement(int(e.rule))
+		}
+	})
+}
+
+// keepReplacement demands the checks of a rule that has lifted those of an outer one. Only the listed order needs that:
+// otherwise they are demanded like those of any rule that matches.
+func (i *inquiry) keepReplacement(rule int) {
+	if i.t.listed && rule != i.Rule {
+		i.demand(rule, i.t.access.guard(rule).own().heritable(), rule)
+	}
 }
 
 // inside reports whether a rule lies inside a guarded one, for the request's host.
@@ -105,7 +142,7 @@ func (i *inquiry) inside(inner, outer int) bool {
 	}
 	is, compared := known[outer]
 	if !compared {
-		is = extentInside(i.t.rules[inner], &i.t.rules[outer])
+		is = new(comparer).extent(&i.t.rules[inner], new(widened(i.t.rules[outer])))
 		more := map[int]extent{outer: is}
 		maps.Copy(more, known)
 		o.known[inner].Store(&more) // If this replaces the map of another goroutine, that pair is compared again.

@@ -4,14 +4,16 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"strings"
 )
 
 // sharing has the tables of a listener whose rules have several owners; see the package's comment, "Owners".
 type sharing struct {
 	parts []part // The first one is the platform's.
 	where []place
-	hosts *Table // Its rule i has all hosts of parts[i].
-	named *Table // It has the platform's rules that name hosts. It is nil if there are none.
+	hosts *Table    // Its rule i has all hosts of parts[i].
+	named *Table    // It has the platform's rules for hosts that it names more exactly than any owner. It is nil if there are none.
+	entry *entrance // nil: the platform refuses no host as a whole
 	// guards has the guards of the platform's rules, under their indexes in its part. It is nil if there are none.
 	guards *Table
 }
@@ -57,11 +59,6 @@ func compileShared(rules []Rule, listed bool) (*Table, error) {
 		}
 		p.Table = d.table()
 		p.rules = own
-		for i := range own {
-			if n == 0 && own[i].namesHost() {
-				named.add(i, own[i])
-			}
-		}
 		for name := range d.hosts {
 			if n > 0 && name != "" {
 				hosts.add(n, Rule{Hosts: []string{name}})
@@ -71,10 +68,22 @@ func compileShared(rules []Rule, listed bool) (*Table, error) {
 	if len(errs) > 0 {
 		return nil, errors.Join(errs...)
 	}
-	if s.hosts = hosts.table(); len(named.hosts) > 0 {
+	s.hosts = hosts.table()
+	for i, r := range s.parts[0].rules {
+		if r.Hosts = slices.DeleteFunc(slices.Clone(r.Hosts), s.yields); len(r.Hosts) > 0 {
+			named.add(i, r)
+		}
+	}
+	if len(named.hosts) > 0 {
 		s.named = named.table()
 	}
 	return &Table{sharing: s}, nil
+}
+
+// yields reports whether a host of the platform leaves requests to the owners: it is a wildcard, and no owner has a wider one.
+func (s *sharing) yields(host string) bool {
+	domain, wild := strings.CutPrefix(canonicalHost(host), "*.")
+	return wild && s.hosts.wild([]byte(domain)) == s.hosts.any
 }
 
 // pick returns some elements of a list, which it shares if they are adjacent. indexes must be ascending.
@@ -107,7 +116,7 @@ func (s sharing) with(a Access) *Table {
 	if s.named != nil {
 		s.named = s.named.With(Access{Normalization: a.Normalization})
 	}
-	s.guards = s.parts[0].guardsAlone()
+	s.guards, s.entry = s.parts[0].guardsAlone(), newEntrance(s.parts[0].Table)
 	return &Table{sharing: &s}
 }
 
@@ -116,14 +125,15 @@ func (s sharing) with(a Access) *Table {
 func (t *Table) guardsAlone() *Table {
 	a := Access{Normalization: t.access.Normalization, Guards: make([]Guard, len(t.rules)), Unmatched: Guard{Forwards: true}}
 	for i, g := range t.access.Guards {
-		r := &t.rules[i]
-		// A refusal without conditions is for unknown hosts, and so are its limits and bans.
-		if g.Refuses && (r.isFallback() || !r.namesHost() && !r.namesPath() && r.conditionKey() == "") {
+		switch r := &t.rules[i]; {
+		case g.Refuses && r.isFallback():
 			continue
+		case g.Refuses && r.takesWholeHosts(): // The entrance decides whom it refuses.
+			g = g.heritable()
 		}
 		a.Guards[i] = Guard{Refuses: g.Refuses, Checks: g.own().Checks}
 	}
-	o := newOverlaps(t.rules, &a)
+	o := newOverlaps(t.rules, &a, false)
 	if o == nil {
 		return nil
 	}
@@ -152,7 +162,13 @@ func (s *sharing) decide(r Request) Decision {
 	switch {
 	case d.Reason == NoRule:
 		return platform.among(platform.Decide(r))
-	case d.Reason != Found || s.guards == nil:
+	case d.Reason != Found:
+		return d
+	}
+	if wall := s.entry.refusal(r); wall != None {
+		return platform.among(Decision{Rule: wall})
+	}
+	if s.guards == nil {
 		return d
 	}
 	demanded := s.demands(r, r.Path())
@@ -171,9 +187,19 @@ func (s *sharing) demands(r Request, path []byte) Decision {
 	i := s.inquire(r)
 	if plain(path) || string(path) == "*" {
 		i.resource(path, None)
-		return s.parts[0].among(i.decision())
+		return s.forOwner(i.decision())
 	}
-	return s.parts[0].among(i.unusual(path))
+	return s.forOwner(i.unusual(path))
+}
+
+// forOwner converts a decision of the platform's guards for an owner's rule.
+func (s *sharing) forOwner(d Decision) Decision {
+	for k := range d.Checks {
+		if d.Checks[k].Kind == Login {
+			d.Checks[k].Kind = PlatformLogin
+		}
+	}
+	return s.parts[0].among(d)
 }
 
 // extend is [Table.Move] if moved is true, and otherwise [Table.Reach].
@@ -197,7 +223,7 @@ func (s *sharing) extend(r Request, d Decision, path []byte, moved bool) Decisio
 	}
 	i := s.inquire(r)
 	i.reading(path, None)
-	return d.and(s.parts[0].among(i.decision()), None)
+	return d.and(s.forOwner(i.decision()), None)
 }
 
 func (s *sharing) inquire(r Request) inquiry {

@@ -58,7 +58,7 @@ type Table struct {
 	testsMethods bool
 	absolute     bool      // No rule is an exception to a guard.
 	moves        *moves    // nil: no rewritten path can reach a guard
-	overlaps     *overlaps // nil: the order is listed, or no rule has a guard of its own
+	overlaps     *overlaps // nil: no rule has a guard of its own
 }
 
 // host holds the rules of one host.

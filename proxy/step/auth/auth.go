@@ -13,7 +13,7 @@ import (
 // New returns the step that checks users in the way that a asks for. It returns nil if a is nil or disabled.
 func New(a *config.Auth) step.Step {
 	switch {
-	case a == nil || !*a.Enabled:
+	case !a.On():
 	case a.JWT != nil:
 		return NewJWT(*a.JWT, a.UserHeader)
 	case a.Forward != nil:
@@ -29,6 +29,7 @@ func New(a *config.Auth) step.Step {
 // login is what all steps of this package have in common.
 type login struct {
 	userHeader string // It tells the server the name of the user.
+	forGuests  bool   // see NewForGuests
 }
 
 // Describe implements [step.Describer].

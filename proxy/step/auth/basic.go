@@ -58,7 +58,7 @@ func (b *Basic) Request(r step.Request) step.Result {
 	}
 	c := proven.of(name, password, hash)
 	if known && proven.has(c) {
-		return identified(name, b.userHeader)
+		return b.admit(name)
 	}
 	return await(func(ctx context.Context) step.Result {
 		right := false
@@ -69,7 +69,7 @@ func (b *Basic) Request(r step.Request) step.Result {
 			return step.Result{Refusal: b.refused}
 		}
 		proven.add(c)
-		return identified(name, b.userHeader)
+		return b.admit(name)
 	})
 }
 

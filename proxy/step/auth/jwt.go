@@ -150,6 +150,9 @@ func (j *JWT) identify(payload []byte) (identity, tokenError) {
 		until = end
 	}
 	edits := identified(user, j.userHeader).RequestEdits
+	if j.forGuests && j.Cookie == "" { // Secrets removes a cookie.
+		edits.Remove = slices.Clone(authorization)
+	}
 	all.addTo(edits, j.ClaimHeaders)
 	return identity{user, edits, until}, ""
 }

@@ -17,7 +17,7 @@ func (b *Basic) Rehearse(r step.Request) (step.Result, string) {
 	if !ok {
 		return step.Result{Refusal: b.refused}, ""
 	}
-	return identified(name, b.userHeader), "the name and the password were not checked, and are assumed to be right"
+	return b.admit(name), "the name and the password were not checked, and are assumed to be right"
 }
 
 // Rehearse implements [step.Rehearser]. It does not ask the other server, and lets the request pass.

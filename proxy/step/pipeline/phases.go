@@ -31,11 +31,13 @@ func (r *route) steps() (all []step.Step) {
 	}
 	phases := []phase{
 		{r.shared.tracing != nil, r.tracing}, // first, so that the spans cover all other steps
-		{r.guest() && r.Auth != nil, func() step.Step { return r.shared.auth }},
-		{r.index >= 0 || r.forwards(), r.auth}, // Without a route and a pool, a request gets a redirect to HTTPS, or 404.
+		{r.guest(), func() step.Step { return r.shared.loginForGuests(r.shared.listener.Auth) }},
+		{r.guest() && r.asksAuthServer(), r.secrets}, // The guest's authentication server must not see them either.
+		{r.index >= 0 || r.forwards(), r.auth},       // Without a route and a pool, a request gets a redirect to HTTPS, or 404.
+		{r.guest() && !r.asksAuthServer(), r.secrets},
 		{len(r.LogFields) > 0, func() step.Step { return step.NewLogFields(r.Route) }},
-		{r.guest() && r.WAF != nil && r.serves(), func() step.Step { return r.shared.waf }},
-		{r.serves(), r.waf}, // after auth and limits, which are cheaper
+		{r.guest() && r.WAF != nil && r.Serves(), func() step.Step { return r.shared.waf }},
+		{r.Serves(), r.waf}, // after auth and limits, which are cheaper
 		{r.Bandwidth != nil, func() step.Step { return (*step.Bandwidth)(r.Bandwidth) }},
 
 		// These change the request and the response.
@@ -48,7 +50,7 @@ func (r *route) steps() (all []step.Step) {
 
 		{r.Redirect != nil, func() step.Step { return step.NewRedirect(r.Route) }},
 		{r.Respond != nil, r.respond},
-		{r.serves(), r.compress}, // after all steps that change a response, and before files, which answers
+		{r.Serves(), r.compress}, // after all steps that change a response, and before files, which answers
 		{r.Files != nil, func() step.Step { return files.New(r.Route) }},
 		{r.Cache == nil && r.forwards(), r.invalidator}, // Writes remove what other routes have cached.
 		{gateway != nil, gateway.ScriptPath},            // before the cache, which would otherwise answer without the script's guards
@@ -83,9 +85,6 @@ func (r *route) invalidator() step.Step { return r.shared.invalidators[r.Owner] 
 // forwards reports whether the route sends requests to servers.
 func (r *route) forwards() bool { return r.Pool != "" || len(r.Split) > 0 }
 
-// serves reports whether the route's responses come from servers or from files.
-func (r *route) serves() bool { return r.forwards() || r.Files != nil }
-
 func (r *route) tracing() step.Step {
 	if s := trace.New(r.shared.tracing, r.shared.listener, r.Route); s != nil {
 		return s
@@ -94,21 +93,40 @@ func (r *route) tracing() step.Step {
 }
 
 func (r *route) auth() step.Step {
-	if r.Auth != nil {
+	if r.guest() {
 		return auth.New(r.Auth)
 	}
-	return r.shared.auth
+	return once(r.shared.logins, cmp.Or(r.Auth, r.shared.listener.Auth), auth.New)
+}
+
+func (r *route) asksAuthServer() bool { return r.Auth != nil && r.Auth.Forward != nil }
+
+func (r *route) secrets() step.Step {
+	if s := r.shared.secrets(); s != nil {
+		return s
+	}
+	return nil
+}
+
+// once returns the step for some settings. Routes that inherit them share it, and so its caches and connections.
+func once[T any](made map[*T]step.Step, settings *T, build func(*T) step.Step) step.Step {
+	s, known := made[settings]
+	if !known {
+		s = build(settings)
+		made[settings] = s
+	}
+	return s
 }
 
 func (r *route) waf() step.Step {
 	if r.WAF != nil {
-		return newWAF(r.WAF, fmt.Sprintf("rules[%d].waf", r.index))
+		return once(r.shared.firewalls, r.WAF, func(c *config.WAF) step.Step { return newWAF(c, fmt.Sprintf("rules[%d].waf", r.index)) })
 	}
 	return r.shared.waf
 }
 
 func newWAF(c *config.WAF, field string) step.Step {
-	if c == nil || !*c.Enabled {
+	if !c.On() {
 		return nil
 	}
 	return waf.New(*c, field)

@@ -2,6 +2,8 @@
 package pipeline
 
 import (
+	"sync"
+
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/step/auth"
@@ -20,6 +22,8 @@ type Listener struct {
 	Identity []string          // Servers learn the user from these headers, so no client may send them on any route.
 	// GuestIdentity has the same for the routes of each other owner, which must not remove headers from the requests of others.
 	GuestIdentity map[string][]string
+	// ForGuests has the login of each of the platform's routes, for the requests that a route of another owner takes.
+	ForGuests map[int]step.Step
 }
 
 // New makes the steps of an HTTP listener. l must be valid and have all defaults. tracing may be nil.
@@ -27,8 +31,18 @@ func New(l *config.Listener, tracing *config.Tracing) Listener {
 	s := newShared(l, tracing)
 	out := Listener{Pages: step.NewPages(l.ErrorPages), Identity: auth.AppendIdentity(nil, l.Auth), Routes: make([][]step.Step, len(l.Routes))}
 	out.Unrouted = (&route{Route: unrouted(l), shared: s, index: -1}).steps()
+	hasGuests := false
+	for i := range l.Routes {
+		hasGuests = hasGuests || l.Routes[i].Owner != l.Owner
+	}
 	for i := range l.Routes {
 		r := &route{Route: &l.Routes[i], shared: s, index: i}
+		if hasGuests && !r.guest() && r.Auth.On() {
+			if out.ForGuests == nil {
+				out.ForGuests = map[int]step.Step{}
+			}
+			out.ForGuests[i] = s.loginForGuests(r.Auth)
+		}
 		out.Routes[i] = r.steps()
 		switch {
 		case !r.guest():
@@ -80,8 +94,12 @@ type shared struct {
 	tracing  *config.Tracing
 
 	// All routes without settings of their own use these steps, and so share their caches and connections. Each may be nil.
-	auth, waf step.Step
-	compress  *compress.Step
+	waf      step.Step
+	compress *compress.Step
+
+	logins, guestLogins map[*config.Auth]step.Step
+	firewalls           map[*config.WAF]step.Step
+	secrets             func() *auth.Secrets
 
 	invalidators map[string]step.Step // for the owners that have a route with a cache
 
@@ -91,7 +109,11 @@ type shared struct {
 }
 
 func newShared(l *config.Listener, tracing *config.Tracing) *shared {
-	s := &shared{listener: l, tracing: tracing, auth: auth.New(l.Auth), waf: newWAF(l.WAF, "waf"), compress: newCompress(l.Compress)}
+	s := &shared{listener: l, tracing: tracing, waf: newWAF(l.WAF, "waf"), compress: newCompress(l.Compress)}
+	s.logins = map[*config.Auth]step.Step{}
+	s.guestLogins = map[*config.Auth]step.Step{}
+	s.firewalls = map[*config.WAF]step.Step{}
+	s.secrets = sync.OnceValue(func() *auth.Secrets { return auth.NewSecrets(l) })
 	s.invalidators = map[string]step.Step{}
 	for i := range l.Routes {
 		if r := &l.Routes[i]; r.Cache != nil && s.invalidators[r.Owner] == nil {
@@ -99,6 +121,10 @@ func newShared(l *config.Listener, tracing *config.Tracing) *shared {
 		}
 	}
 	return s
+}
+
+func (s *shared) loginForGuests(a *config.Auth) step.Step {
+	return once(s.guestLogins, a, auth.NewForGuests)
 }
 
 // compressAnswers returns the step that compresses the error pages and fixed responses of all routes, or nil.

@@ -13,10 +13,11 @@ import (
 // options has the settings from which a rule set is compiled. Equal options share one rule set.
 type options config.WAF
 
-// optionsOf leaves out the settings that only the step reads, so that a change of those compiles nothing.
+// optionsOf leaves out the settings that only the step reads, so that a change of those compiles nothing. Responses is nil
+// unless it is true.
 func optionsOf(c config.WAF) options {
 	c.Enabled, c.Mode, c.MaxTime, c.BeyondLimits = nil, "", 0, ""
-	return options(c)
+	return options(*c.WithoutBlanks(nil))
 }
 
 // exclusion turns rules off for some requests, or for a part of them.

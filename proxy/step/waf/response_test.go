@@ -39,7 +39,7 @@ func TestOwnRulesAndTheRulesForResponses(t *testing.T) {
 		"SecRule REQUEST_METHOD \"GET\" \"id:1,drop,chain\"\nSecRule &REQUEST_HEADERS:X-Key \"@eq 0\" \"t:none\"": 403,
 	} {
 		c := ordinary()
-		c.Responses, c.Rules = true, own
+		c.Responses, c.Rules = new(true), own
 		var head http1.Response
 		head.Make(200, nil, []http1.Field{step.Field("Content-Type", "text/html")}, 1, false)
 		look, _ := (&responseJudge{stepOf(t, c), sent("/", "")}).Head(&head)

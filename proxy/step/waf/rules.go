@@ -105,7 +105,7 @@ func (r *Rules) build(own []statement) error {
 	if err != nil {
 		return &policy.FieldError{Field: "rules", Reason: r.options.blame(own, err).Error()}
 	}
-	if r.options.Responses {
+	if r.options.Responses != nil {
 		responses, err := Shared().engine(r.options.text(own, true), nil)
 		if err != nil {
 			return &policy.FieldError{Field: "rules", Reason: err.Error()}

@@ -51,7 +51,7 @@ func (s *Step) Request(r step.Request) step.Result {
 		if q.inspectable() {
 			out.Reader, w.form = w, newOutline(q.header("Content-Type"), s.MaxBody)
 		}
-		if s.Responses {
+		if s.InspectsResponses() {
 			out.Responder, out.RequestEdits = w, uncompressed
 		}
 		return out
@@ -116,7 +116,7 @@ func named(q *request) *step.EditBuffer {
 func (s *Step) act(r step.Request, q *request, v verdict) step.Result {
 	if !v.refuses() {
 		out := step.Result{}
-		if s.Responses {
+		if s.InspectsResponses() {
 			q.body = nil
 			out.Judge, out.RequestEdits = &responseJudge{s, q}, uncompressed
 		}

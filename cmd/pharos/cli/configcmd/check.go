@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,6 +16,7 @@ import (
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/change"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/document"
+	"github.com/pharos-lb/pharos/node/inherit"
 	"github.com/pharos-lb/pharos/node/memory"
 	"github.com/pharos-lb/pharos/node/plan"
 )
@@ -28,6 +30,8 @@ type checkView struct {
 	Unread int `json:"unread,omitempty"`
 	// Warnings are about what is valid, but probably a mistake.
 	Warnings []string `json:"warnings,omitempty"`
+	// Inherited says which routes inherit guards.
+	Inherited []inherit.Inherited `json:"inherited,omitempty"`
 }
 
 type fieldErrorView struct {
@@ -48,7 +52,7 @@ func newCheckCommand(o *cli.Options) *cobra.Command {
 		Short: "Check a configuration document without a cluster",
 		Long: `Check a configuration document as apply does, but without a node, for an editor or a
 pipeline. Each error is printed with its line, column and field, and the exit code
-is 1 if there is any.
+is 1 if there is any. It also lists the routes that inherit guards.
 
 Only the cluster can open secrets that it has sealed ("sealed:v1:..."), such as
 those in the output of "pharos get -o yaml". Use apply --dry-run to check them.
@@ -70,12 +74,16 @@ With --owner, the same holds for the grant and for conflicts with other owners.`
 			view := checkView{Valid: len(found.FieldErrors) == 0, Faults: []fieldErrorView{}, Sealed: found.Sealed}
 			if view.Valid {
 				view.Unread, view.Warnings = doc.Skipped, doc.Warnings(advice.For(found.Config))
+				view.Inherited = inherit.List(found.Config)
 			}
 			change.PrintWarnings(cmd, view.Warnings)
 			for _, f := range found.FieldErrors {
 				view.Faults = append(view.Faults, fieldErrorView(f))
 			}
-			if err := o.Show(cmd, view, func(w io.Writer) { checkTable(w, doc, found) }); err != nil {
+			if err := o.Show(cmd, view, func(w io.Writer) {
+				checkTable(w, doc, found)
+				inheritedTable(w, view.Inherited)
+			}); err != nil {
 				return err
 			}
 			if !view.Valid {
@@ -99,6 +107,13 @@ func check(doc *document.Document, owner string, allowEmpty bool) (configdoc.Che
 		found = configdoc.Check(doc.Name, doc.Text, allowEmpty, plan.Refusals)
 	} else {
 		found = configdoc.CheckPart(doc.Name, doc.Text, allowEmpty)
+		gaps := inherit.Gaps(config.Config{Pools: found.Config.Pools}) // The order of routes is the platform's.
+		for _, gap := range gaps {
+			found.FieldErrors.Add(gap.FieldError)
+		}
+		if len(gaps) > 0 {
+			found.FieldErrors = config.Locate(doc.Name, doc.Text, found.FieldErrors)
+		}
 	}
 	if len(found.FieldErrors) == 0 {
 		found.FieldErrors = found.Config.UnexpandedVariables(config.Config{})
@@ -115,5 +130,30 @@ func checkTable(w io.Writer, doc *document.Document, found configdoc.Checked) {
 		fmt.Fprintf(w, "Not checked: the values of %d reference(s), and sealed secrets.\n", doc.Skipped)
 	} else if len(found.Sealed) > 0 {
 		fmt.Fprintf(w, "Not checked: the sealed secrets of %s. Only the cluster that sealed them can open them.\n", strings.Join(found.Sealed, ", "))
+	}
+}
+
+func inheritedTable(w io.Writer, all []inherit.Inherited) {
+	for _, kind := range []struct {
+		plain bool
+		title string
+	}{
+		{false, "These routes add a guard, and inherit others:"},
+		{true, "These plain routes inherit guards once this document is applied. If release 01cd5b9a stored them, they are exceptions until then:"},
+	} {
+		some := slices.DeleteFunc(slices.Clone(all), func(one inherit.Inherited) bool { return one.Plain != kind.plain })
+		if len(some) > 0 {
+			fmt.Fprintln(w, kind.title)
+		}
+		for _, one := range some {
+			from := "its listener"
+			if one.From != "" {
+				from = "route " + one.From
+			}
+			fmt.Fprintf(w, "  %s/%s: %s of %s\n", one.Listener, one.Route, strings.Join(one.Keys, ", "), from)
+		}
+	}
+	if len(all) > 0 {
+		fmt.Fprintln(w, "To make an exception, write auth: {enabled: false}, limits: [], waf: {enabled: false} or max_body.")
 	}
 }

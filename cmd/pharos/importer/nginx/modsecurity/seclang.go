@@ -266,7 +266,9 @@ func (r *secRules) rule(text string) (why string) {
 		return leftOut(fmt.Sprintf("the rule %d", id), why)
 	}
 	r.ids[id] = id != 0
-	r.waf.Responses = r.waf.Responses || forResponse().MatchString(text)
+	if forResponse().MatchString(text) {
+		r.waf.Responses = new(true)
+	}
 	r.own.WriteString(text + "\n")
 	return shortfall(id, text)
 }
@@ -319,7 +321,10 @@ func (r *secRules) finish(on *directive.Directive, longest int64) *config.WAF {
 	if r.settings["secrequestbodyaccess"] != "on" {
 		notes = append(notes, "it also inspects bodies")
 	}
-	w.Rules, w.Responses = r.own.String(), w.Responses || r.core && r.settings["secresponsebodyaccess"] == "on"
+	w.Rules = r.own.String()
+	if r.core && r.settings["secresponsebodyaccess"] == "on" {
+		w.Responses = new(true)
+	}
 	r.Say(on, importer.Converted, strings.Join(notes, "; "))
 	if w.Mode != config.WAFBlock && strings.Contains(strings.ToLower(w.Rules), "ctl:ruleengine=on") {
 		r.Say(on, importer.Lost, "a rule cannot turn blocking on: give the routes that it is for a waf with mode block")

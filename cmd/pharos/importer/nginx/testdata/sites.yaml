@@ -30,6 +30,7 @@ listeners:
           host: "${host}"
           response_rules:
             - {replace: [{field: Location, regex: "http://accounts:8000/[/\\\\\\s]*(.*)", with: "/$1"}]}
+        auth: {enabled: false}
       - name: root
         pool: accounts
         variables: true

@@ -29,6 +29,7 @@ listeners:
           body: |
             User-agent: *
             Disallow: /
+        auth: {enabled: false}
       - {name: verify, path_exact: /verify, respond: {status: 404, body: "404 Not Found\n"}}
       - name: open
         path_regex: "/open.*"
@@ -39,6 +40,7 @@ listeners:
           host: "${host}"
           response_rules:
             - {replace: [{field: Location, regex: "http://wiki/[/\\\\\\s]*(.*)", with: "/$1"}]}
+        auth: {enabled: false}
       - name: open-2
         path_regex: "/open.*"
         pool: wiki

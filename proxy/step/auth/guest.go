@@ -1,0 +1,153 @@
+package auth
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/config/variable"
+	"github.com/pharos-lb/pharos/proxy/step"
+	"github.com/pharos-lb/pharos/proxy/wire/http1"
+)
+
+// A guest is an owner with routes in the platform's listener. The platform's logins decide on a guest's requests too, but
+// the guest's servers learn only the user's name: neither the credentials, nor what the login adds for the platform's servers.
+
+// NewForGuests is like [New], for the requests of guests.
+func NewForGuests(a *config.Auth) step.Step {
+	s := New(a)
+	if l, is := s.(interface{ serveGuests() }); is {
+		l.serveGuests()
+	}
+	return s
+}
+
+// IsForGuests reports whether a step is a result of [NewForGuests].
+func IsForGuests(s step.Step) bool {
+	l, is := s.(interface{ servesGuests() bool })
+	return is && l.servesGuests()
+}
+
+func (l *login) serveGuests()      { l.forGuests = true }
+func (l login) servesGuests() bool { return l.forGuests }
+
+// admit lets a request of a user pass.
+func (b *Basic) admit(user string) step.Result {
+	result := identified(user, b.userHeader)
+	if b.forGuests {
+		result.RequestEdits.Remove = authorization
+	}
+	return result
+}
+
+var authorization = []string{"Authorization"}
+
+func (j *JWT) serveGuests() {
+	j.forGuests = true
+	j.ClaimHeaders = nil // The listener removes the client's own.
+}
+
+func (f *Forward) serveGuests() {
+	f.forGuests = true
+	f.copied = slices.DeleteFunc(f.copied, func(field http1.Field) bool { return !http1.EqualNames(field.Name, f.userHeader) })
+	for i, h := range f.serverHeaders {
+		if !strings.EqualFold(h.name, f.userHeader) {
+			f.serverHeaders[i].value = step.ParseText("")
+		}
+	}
+	// The authentication server may have judged by this header, unless it does not get it.
+	if f.passes([]byte("authorization")) || slices.Contains(variablesIn(f.RequestHeaders, variable.Header), "authorization") {
+		f.serverHeaders = slices.Insert(f.serverHeaders, 0, textHeader{"Authorization", step.ParseText("")})
+	}
+}
+
+// variablesIn returns the names of the headers or cookies that some texts read.
+func variablesIn(texts map[string]string, kind variable.Name) (names []string) {
+	for _, text := range texts {
+		pieces, _ := variable.Parse(text) // It has been validated.
+		for _, p := range pieces {
+			if p.Variable == kind {
+				names = append(names, p.Name)
+			}
+		}
+	}
+	return names
+}
+
+// Secrets hides the platform's credentials from the later steps of a guest's route, and from its servers. Browsers also
+// send passwords and cookies to the paths that need none, so it works whether or not a login has seen the request.
+type Secrets struct {
+	cookies []string
+	users   map[string]bool
+}
+
+// NewSecrets returns the step for the logins of the platform in a listener, or nil if there are none.
+func NewSecrets(l *config.Listener) *Secrets {
+	s, seen := &Secrets{users: map[string]bool{}}, map[*config.Auth]bool{}
+	add := func(a *config.Auth, onGuestHosts bool) {
+		if !a.On() || seen[a] {
+			return
+		}
+		switch seen[a] = true; {
+		case a.JWT != nil && a.JWT.Cookie != "":
+			s.cookies = append(s.cookies, a.JWT.Cookie)
+		case a.Forward != nil:
+			s.cookies = append(s.cookies, variablesIn(a.Forward.RequestHeaders, variable.Cookie)...)
+		case a.Basic != nil && onGuestHosts:
+			for _, line := range a.Basic.Users {
+				name, _, _ := strings.Cut(line, ":")
+				s.users[name] = true
+			}
+		}
+	}
+	add(l.Auth, true)
+	guestHosts := map[string]bool{}
+	for i := range l.Routes {
+		for _, host := range l.Routes[i].Hosts {
+			if l.Routes[i].Owner != l.Owner {
+				guestHosts[strings.ToLower(host)] = true
+			}
+		}
+	}
+	shared := func(host string) bool {
+		host = strings.ToLower(host)
+		for i := range len(host) {
+			if host[i] == '.' && guestHosts["*"+host[i:]] {
+				return true
+			}
+		}
+		return guestHosts[host] || strings.HasPrefix(host, "*")
+	}
+	for i := range l.Routes {
+		if r := &l.Routes[i]; r.Owner == l.Owner {
+			add(r.Auth, len(r.Hosts) == 0 || slices.ContainsFunc(r.Hosts, shared))
+		}
+	}
+	if len(seen) == 0 {
+		return nil
+	}
+	slices.Sort(s.cookies)
+	s.cookies = slices.Compact(s.cookies)
+	return s
+}
+
+// Request implements [step.Step].
+func (s *Secrets) Request(step.Request) step.Result { return step.Result{Withhold: s} }
+
+// Shown implements [step.Withholder].
+func (s *Secrets) Shown(f http1.Field) (value []byte, shown bool) {
+	if http1.EqualFold(f.Name, "authorization") {
+		name, _, ok := read(f.Value)
+		return f.Value, !ok || !s.users[name]
+	}
+	if f.Kind != http1.Cookie || !slices.ContainsFunc(s.cookies, func(name string) bool { return bytes.Contains(f.Value, []byte(name)) }) {
+		return f.Value, true
+	}
+	pairs := slices.DeleteFunc(bytes.Split(f.Value, []byte(";")), func(pair []byte) bool {
+		name, _, _ := bytes.Cut(pair, []byte("="))
+		return slices.Contains(s.cookies, string(bytes.Trim(name, " \t")))
+	})
+	value = bytes.TrimLeft(bytes.Join(pairs, []byte(";")), " \t")
+	return value, len(value) > 0
+}
