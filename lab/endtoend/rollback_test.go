@@ -20,9 +20,9 @@ import (
 	"github.com/quic-go/quic-go"
 	"github.com/quic-go/quic-go/http3"
 	"golang.org/x/crypto/bcrypt"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/pharos-lb/pharos/lab/testkit/kube"
-	"github.com/pharos-lb/pharos/lab/traffic/follow"
 	"github.com/pharos-lb/pharos/lab/wait"
 )
 
@@ -128,14 +128,15 @@ pools: [{name: shop, servers: [{name: b1, address: "10.0.21.2:8080"}]}]
 // moveTo replaces the nodes' processes by those of a binary. The mixed cluster takes changes under a leader of each build.
 func (s *rollbackSite) moveTo(step, binary string) {
 	other := s.runs["n1"]
-	s.withQUICClients(func(*follow.Prober) { s.replace(binary, "n1") })
+	endDownloads := s.startDownloads()
+	s.replace(binary, "n1")
 	for _, leader := range []string{other, binary} {
 		s.lead(leader)
 		s.awaitHeartbeats()
 		s.change()
 	}
 	s.holdSessions()
-	s.withQUICClients(func(*follow.Prober) { s.replace(binary, "n2", "n3") })
+	s.replace(binary, "n2", "n3")
 	s.change()
 	s.holdSessions()
 
@@ -147,6 +148,7 @@ func (s *rollbackSite) moveTo(step, binary string) {
 		}
 		return nil
 	})
+	endDownloads()
 	s.whole("the sessions with the active server after the "+step, s.sessions)
 	if s.t.Failed() {
 		s.t.Fatalf("the %s has failed", step)
@@ -199,6 +201,39 @@ func (s *rollbackSite) databaseIs(server string) error {
 	return nil
 }
 
+// startDownloads starts so many endless downloads over HTTP/3 that each node is likely to have one. end checks that
+// each still gets data.
+func (s *rollbackSite) startDownloads() (end func()) {
+	s.t.Helper()
+	var ending atomic.Bool
+	var downloads errgroup.Group
+	for range 12 {
+		transport := s.http3Transport()
+		s.t.Cleanup(func() { _ = transport.Close() })
+		response, err := (&http.Client{Transport: transport}).Get("https://" + quicVIP + "/slow?ms=600000&stream=1")
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		downloads.Go(func() error {
+			defer transport.Close()
+			for last := false; !last; {
+				last = ending.Load()
+				if _, err := response.Body.Read(make([]byte, 1024)); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return func() {
+		s.t.Helper()
+		ending.Store(true)
+		if err := downloads.Wait(); err != nil {
+			s.t.Errorf("a download over HTTP/3 was cut: %v", err)
+		}
+	}
+}
+
 // pageProbe is a request, with the answer that it must get from each node at any time.
 type pageProbe struct {
 	url, host string
@@ -208,7 +243,8 @@ type pageProbe struct {
 	says      string
 }
 
-// startProbes sends rounds of requests, each on a new connection, until stop is called.
+// startProbes sends rounds of requests, each on a new connection, until stop is called. One request follows
+// the other, so that a busy machine slows the traffic down instead of being overloaded by it.
 func (s *rollbackSite) startProbes() (stop func()) {
 	const secure = "https://" + quicVIP
 	probes := []pageProbe{
@@ -256,7 +292,7 @@ func (s *rollbackSite) probe(p pageProbe) error {
 	unverified := &tls.Config{InsecureSkipVerify: true}
 	var transport http.RoundTripper = &http.Transport{DisableKeepAlives: true, DialContext: s.dialFromClient, TLSClientConfig: unverified}
 	if p.http3 {
-		h3 := &http3.Transport{TLSClientConfig: unverified, Dial: s.dialQUIC}
+		h3 := s.http3Transport()
 		defer h3.Close()
 		transport = h3
 	}
@@ -272,10 +308,13 @@ func (s *rollbackSite) probe(p pageProbe) error {
 	return nil
 }
 
-// dialQUIC connects from a new port of the lab's client, so that the router may choose any node.
-func (s *testbed) dialQUIC(ctx context.Context, address string, secure *tls.Config, c *quic.Config) (conn *quic.Conn, err error) {
-	if lost := s.inNetworkOf("client", func() { conn, err = quic.DialAddr(ctx, address, secure, c) }); lost != nil {
-		return nil, lost
+// http3Transport connects from a new port of the lab's client, so that the router may choose any node.
+func (s *testbed) http3Transport() *http3.Transport {
+	dial := func(ctx context.Context, address string, secure *tls.Config, c *quic.Config) (conn *quic.Conn, err error) {
+		if lost := s.inNetworkOf("client", func() { conn, err = quic.DialAddr(ctx, address, secure, c) }); lost != nil {
+			return nil, lost
+		}
+		return conn, err
 	}
-	return conn, err
+	return &http3.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, Dial: dial}
 }
