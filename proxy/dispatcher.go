@@ -103,7 +103,8 @@ func (d *dispatcher) withOthers(at *frontend.Frontend, l *Listener, config Confi
 	next.PortSteps, next.RatesRequests = portStepsOf(at, l.Protocol.web()), l.Protocol.web()
 	for _, n := range o.ALPN {
 		for _, protocol := range n.Protocols {
-			next.ByProtocol = append(next.ByProtocol, frontend.ProtocolTaker{Protocol: protocol, Accept: serving(n.Listener)})
+			taker := frontend.ProtocolTaker{Protocol: protocol, Listener: n.Listener, Accept: serving(n.Listener)}
+			next.ByProtocol = append(next.ByProtocol, taker)
 		}
 	}
 	for i, name := range o.names() {
@@ -112,9 +113,7 @@ func (d *dispatcher) withOthers(at *frontend.Frontend, l *Listener, config Confi
 	if len(o.ServerNames)+len(o.ALPN) > 0 || o.TLS != "" && len(l.ServerNames) > 0 {
 		next.ByName = takersOfTLS(l, serving)
 	}
-	if l.HTTP3 {
-		next.OwnNames = takersOfTLS(l, func(taker string) bool { return taker == l.Name })
-	}
+	next.Takers = takersOfTLS(l, func(taker string) string { return taker })
 	next.SpeakFirst = o.TCP == "" && (next.ByName != nil && (l.Protocol != TCP || l.TLS != nil) || l.FirstBytes != nil && l.Pool == "")
 	return &next
 }

@@ -184,7 +184,7 @@ func (s *Snapshot) explainAt(at port, q Request) Result {
 	}
 	if name := l.ForHTTP; name != "" && q.Scheme != "https" {
 		l = s.follow(&e, l, name, "HTTP")
-	} else if name := l.ForTLS(strings.ToLower(q.Name)); name != l.Name && q.Scheme != "http" {
+	} else if name := l.ForTLS(strings.ToLower(strings.TrimSuffix(q.Name, "."))); name != l.Name && q.Scheme != "http" {
 		l = s.follow(&e, l, name, "TLS")
 	}
 	if l.Name != at.Name && explainPort(&e, at.Name, at.State.Frontend(), q.From, isHTTP(l.Protocol)) {
@@ -225,6 +225,7 @@ func (s *Snapshot) explainAt(at port, q Request) Result {
 		return e
 	}
 	simulator := l7.NewSimulator(s.Node, l.Name, served)
+	simulator.ComeThrough(at.State.Frontend())
 	if !served.AllowsPeer(q.From.Unmap()) {
 		e.Refusal = fmt.Sprintf("the lists of networks (allow and deny) refuse %s: its connection is reset", q.From)
 		return e

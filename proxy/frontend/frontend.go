@@ -86,8 +86,9 @@ type Frontend struct {
 	// ByName serves the clients that speak TLS, by the server name that they ask for; nil: the name
 	// does not matter.
 	ByName *sni.Names[Accept]
-	// OwnNames says which server names stay with this listener. QUIC clients cannot be handed over, so they get only these. nil: all.
-	OwnNames *sni.Names[bool]
+	// Takers names the listener that serves each server name at this port, which may be this one. It is nil if there are no
+	// other listeners. QUIC clients cannot be handed over, so they get only the names that stay.
+	Takers *sni.Names[string]
 	// ByProtocol serves the clients of TLS that offer a protocol, and comes before ByName, which is not nil then.
 	ByProtocol []ProtocolTaker
 	// SpeakFirst is true if the first bytes choose among listeners or pools, and there is no listener for clients that wait for the server.
@@ -101,6 +102,7 @@ type Frontend struct {
 // ProtocolTaker serves the clients that offer a protocol by ALPN.
 type ProtocolTaker struct {
 	Protocol string
+	Listener string
 	Accept   Accept
 }
 

@@ -3,12 +3,27 @@ package frontend
 import (
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 )
 
-// This file applies the lists and limits of a port's listener to the clients that it hands to other listeners.
+// This file says which clients a port's listener hands to other listeners, and applies its lists and limits to them.
+
+// TakerOf returns the listener that serves a host, given in lower case, at the port of s. listed is false if the host
+// only falls to the default. The name is empty if the port has no other listeners.
+func (s *Frontend) TakerOf(host []byte) (listener string, listed bool) {
+	if s.Takers == nil {
+		return "", false
+	}
+	return s.Takers.Lookup(host)
+}
+
+// Gives reports whether s has other listeners, and gives the clients that ask for a TLS server name to this one.
+func (s *Frontend) Gives(serverName, listener string) bool {
+	return s.Takers != nil && s.Takers.Find(strings.ToLower(serverName)) == listener
+}
 
 // Verdict says whether a port admits a connection.
 type Verdict uint8

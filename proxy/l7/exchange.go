@@ -107,6 +107,8 @@ func (x *exchange) begin(req *http1.Request) {
 		return
 	case x.port != nil && !x.steps.passesPort(req):
 		return
+	case h.Secure && (x.port != nil || at.Takers != nil) && v.misdirected():
+		return
 	case x.upload.announcesTooMuch(req) && !x.upload.routeDecides():
 		x.fail(413, reason.RequestTooLarge)
 		return

@@ -3,6 +3,7 @@ package l7
 import (
 	"slices"
 
+	"github.com/pharos-lb/pharos/proxy/frontend"
 	"github.com/pharos-lb/pharos/proxy/l7/reason"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/step"
@@ -107,4 +108,44 @@ func (pl *pipeline) passesPort(req *http1.Request) bool {
 	}
 	x.request.client = own
 	return true
+}
+
+// misdirected answers 421 if the shared port gives the host of the request in view to another listener, and reports whether
+// it has. The port chooses a listener by the TLS handshake, but browsers reuse a connection for all names of its
+// certificate (RFC 9113 section 9.1.1). After 421, they open a new one (RFC 9110 section 15.5.20).
+func (v *view) misdirected() bool {
+	x := v.x
+	port := x.frontend
+	if x.port != nil {
+		port = x.port.Frontend()
+	}
+	taker, listed := port.TakerOf(v.host)
+	// HTTP/1.1 clients open a connection for each name. Proxies among them may send an unlisted Host on purpose.
+	if taker == x.l.Name || !listed && !x.request.multiplexed() {
+		return false
+	}
+	if state := v.TLS(); state != nil && !port.Gives(state.ServerName, x.l.Name) {
+		if slices.ContainsFunc(port.ByProtocol, func(t frontend.ProtocolTaker) bool { return t.Listener == x.l.Name }) {
+			return false // ALPN has chosen this listener, and would choose it for a new connection too.
+		}
+		sendClientAway(x.down) // The connection's own name has moved, so the client would repeat the request on it.
+	}
+	// The request is for another site. This listener's owner must neither see it, nor set that site's pages, HSTS or Alt-Svc.
+	neutral := *x.frontend
+	neutral.Owner = port.Owner
+	neutral.HTTP.Pages, neutral.HTTP.HSTS, neutral.HTTP.AltSvc = nil, nil, nil
+	x.frontend, x.steps.failure = &neutral, nil
+	x.request.grpc = false // A failure of gRPC would have status 200.
+	x.fail(421, reason.Misdirected)
+	return true
+}
+
+// sendClientAway makes the client open a new connection for its next request.
+func sendClientAway(down downstream) {
+	switch down := down.(type) {
+	case *session:
+		down.closeAfter = true
+	case *stream:
+		down.m.sendAway(false)
+	}
 }

@@ -70,6 +70,7 @@ type Simulator struct {
 func NewSimulator(node, name string, of *frontend.Frontend) *Simulator {
 	r := &Simulator{loop: &idleLoop{}, at: new(frontend.Frontend)}
 	*r.at = *of
+	r.at.Takers = nil                                      // See ComeThrough.
 	r.at.HTTP.WaitForBody, r.at.HTTP.AddLength = "", false // No body will come.
 	r.at.Steps, r.at.Unrouted = r.watched(of.Steps, false), r.watched(of.Unrouted, true)
 	r.at.UnroutedChecks = r.watchedChecks(of.UnroutedChecks)
@@ -100,6 +101,9 @@ func NewSimulator(node, name string, of *frontend.Frontend) *Simulator {
 	r.w = newWorker(&shared{log: slog.New(slog.DiscardHandler), node: node}, r.loop, 0)
 	return r
 }
+
+// ComeThrough makes the requests arrive at a port, which may give their hosts to other listeners.
+func (r *Simulator) ComeThrough(port *frontend.Frontend) { r.at.Takers = port.Takers }
 
 // Simulate returns what would become of a request, given as the head that a client sends by HTTP/1.1 to a VIP.
 func (r *Simulator) Simulate(head []byte, peer netip.AddrPort, vip netip.Addr) *Simulation {

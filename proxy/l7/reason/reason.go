@@ -11,6 +11,7 @@ var (
 	LengthRequired   = &step.Reason{Word: "length-required", Kind: "http_request_error"}
 	RequestTimeout   = &step.Reason{Word: "request-timeout", Kind: "http_request_error"}
 	NoRoute          = &step.Reason{Word: "no-route", Kind: "destination_not_found"}
+	Misdirected      = &step.Reason{Word: "misdirected", Kind: "http_request_error"}
 	ClosedByRoute    = &step.Reason{Word: "closed-by-route", Kind: "http_request_denied"}
 	StepTimeout      = &step.Reason{Word: "step-timeout", Kind: "proxy_internal_error"}
 	PoolFull         = &step.Reason{Word: "pool-full", Kind: "connection_limit_reached"}

@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"runtime"
 	"slices"
-	"strings"
 )
 
 var protocols = []string{"h3"}
@@ -15,9 +14,11 @@ type adaptedTLS struct{ from, to *tls.Config }
 // tlsFor returns the listener's TLS configuration for a client, or nil if that is refused.
 func (d *door) tlsFor(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	d.awaitTurn()
-	at := clientOf(hello.Context()).listener.Frontend()
+	l := clientOf(hello.Context()).listener
+	at := l.Frontend()
+	foreign := at.Takers != nil && !at.Gives(hello.ServerName, l.Name)
 	// An ACME challenge has another protocol, and its configuration asks for no client certificate.
-	if !slices.Contains(hello.SupportedProtos, protocols[0]) || at.OwnNames != nil && !at.OwnNames.Find(strings.ToLower(hello.ServerName)) {
+	if !slices.Contains(hello.SupportedProtos, protocols[0]) || foreign {
 		return nil, nil
 	}
 	from, err := at.TLS.GetConfigForClient(hello)

@@ -32,18 +32,26 @@ func NewNames[T any](by map[string]T, otherwise T) *Names[T] {
 // Find returns the value for a name in the form that Parse returns. It does not
 // allocate.
 func (n *Names[T]) Find(name string) T {
-	if t, ok := n.exact[name]; ok {
-		return t
+	t, _ := find(n, name)
+	return t
+}
+
+// Lookup is like Find, and also reports whether a key has matched.
+func (n *Names[T]) Lookup(name []byte) (t T, listed bool) { return find(n, name) }
+
+func find[T any, S string | []byte](n *Names[T], name S) (T, bool) {
+	if t, ok := n.exact[string(name)]; ok {
+		return t, true
 	}
 	if len(n.wildcards) == 0 {
-		return n.otherwise
+		return n.otherwise, false
 	}
 	for i := 1; i < len(name); i++ { // the * matches at least one character
 		if name[i] == '.' {
-			if t, ok := n.wildcards[name[i:]]; ok {
-				return t
+			if t, ok := n.wildcards[string(name[i:])]; ok {
+				return t, true
 			}
 		}
 	}
-	return n.otherwise
+	return n.otherwise, false
 }
