@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/limit/pace"
@@ -243,6 +244,19 @@ func (r *Rule) Spare() *pool.Pool {
 		}
 	}
 	return nil
+}
+
+// Uses reports whether a pool may answer the requests of a rule. r is nil for the requests that match no route.
+func (s *Frontend) Uses(r *Rule, p *pool.Pool) bool {
+	if r == nil {
+		return p == s.Pool
+	}
+	for _, e := range r.ErrorPools {
+		if e.Pool == p {
+			return true
+		}
+	}
+	return slices.Contains(r.Targets, p) || slices.ContainsFunc(r.Spares, func(spare Spare) bool { return spare.Pool == p })
 }
 
 // Mirror sends copies of requests to another pool and discards its answers.

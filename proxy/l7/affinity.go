@@ -1,13 +1,19 @@
 package l7
 
 import (
+	"slices"
 	"time"
 
+	"github.com/pharos-lb/pharos/proxy/frontend"
+	"github.com/pharos-lb/pharos/proxy/l7/login"
 	"github.com/pharos-lb/pharos/proxy/l7/transform"
+	"github.com/pharos-lb/pharos/proxy/loop"
 	"github.com/pharos-lb/pharos/proxy/policy/sticky"
 	"github.com/pharos-lb/pharos/proxy/pool"
 	"github.com/pharos-lb/pharos/proxy/wire/http1"
 )
+
+// This file keeps a client on its server: by a cookie, or by a login of the server's connection.
 
 // affinity binds a request to a server by the pool's persistence cookie. Package sticky defines the cookie.
 type affinity struct {
@@ -56,6 +62,9 @@ func (b *affinity) among(x *exchange, targets []*pool.Pool) *pool.Pool {
 func (b *affinity) home(x *exchange) *pool.Server {
 	if b.server != nil && x.admission.waited > 0 {
 		b.server = x.admission.pool.Persisted([]byte(b.server.Name))
+	}
+	if x.request.login.Bound {
+		return b.homeWithLogin(x)
 	}
 	return b.server
 }
@@ -119,3 +128,124 @@ func appendCookies(dst []byte, f *http1.Field, codec *sticky.Codec) []byte {
 }
 
 var nameSetCookie = []byte("Set-Cookie")
+
+// homeWithLogin is home for a client that has logged in a connection. Its cookie takes precedence, except during a
+// handshake. A client can always log in again, but it cannot move its session.
+func (b *affinity) homeWithLogin(x *exchange) *pool.Server {
+	p, logins := x.admission.pool, &x.w.idle.logins
+	client, _ := loginClientOf(x)
+	logins.Retire(client, func(l *login.Binding) bool {
+		return l.Pool == p && (l.Options != p.ConnOptionsOf(l.Server) || l.Server != b.server && !p.Keeps(l.Server, l.Challenged()))
+	})
+	l := logins.Find(client, &x.request.login, func(l *login.Binding) bool { return l.Pool == p })
+	hasCookie := b.codec != nil && b.server != nil
+	if l == nil || hasCookie && !l.Challenged() {
+		return b.server
+	}
+	b.away = hasCookie && b.server != l.Server
+	return l.Server
+}
+
+// sideOf returns the target of a split that has the client's session or login, or nil.
+func (b *affinity) sideOf(x *exchange, r *frontend.Rule) *pool.Pool {
+	session := b.among(x, r.Targets)
+	if !x.request.login.Bound {
+		return session
+	}
+	shares := r.Split.Shares()
+	l := x.w.idle.logins.Find(x.front, &x.request.login, func(l *login.Binding) bool {
+		i := slices.Index(r.Targets, l.Pool)
+		return i >= 0 && (l.Challenged() || session == nil && shares[i] > 0)
+	})
+	if l == nil || l.Pool == session {
+		return session
+	}
+	*b = affinity{}
+	return l.Pool
+}
+
+// loginClientOf returns the connection that owns the logins of x, and its idle timeout. A subrequest logs in for its
+// parent's client. Mirrored and detached requests have no client.
+func loginClientOf(x *exchange) (loop.Conn, time.Duration) {
+	if s, is := x.down.(*subrequest); is {
+		x = s.parent
+	}
+	if x.isCopy {
+		return nil, 0
+	}
+	return x.front, x.frontend.HTTP.Idle
+}
+
+// loginFor describes the request in view, on its way to one of the pools that uses reports.
+func (v *view) loginFor(leg login.Leg, uses func(*pool.Pool) bool) login.Request {
+	x := v.x
+	client, _ := loginClientOf(x)
+	r := login.Request{Leg: leg}
+	r.Bound = !x.w.idle.logins.Empty() && x.w.idle.logins.Has(client, func(l *login.Binding) bool { return uses(l.Pool) })
+	if r.Bound || leg != login.None {
+		r.Identify(v.req, x.request.client, x.peer.Addr())
+	}
+	return r
+}
+
+// findLogin notes whether the client of the request in view has a login at a pool of its route.
+func (v *view) findLogin() {
+	x := v.x
+	x.request.login = v.loginFor(login.In(v.req.Fields), func(p *pool.Pool) bool { return x.frontend.Uses(x.rule, p) })
+}
+
+// noteCredentials notes whether the head that was just written logs in the server's connection.
+func (v *view) noteCredentials() {
+	x := v.x
+	r := &x.request.login
+	r.Leg = login.In(v.req.Fields)
+	if p := x.steps.effects; p != nil && len(p.requestEdits) > 0 && max(r.Leg, login.In(v.added)) != login.None {
+		r.Leg = login.In(v.Onward().Fields) // Steps may have removed or added credentials.
+	}
+	if r.Leg != login.None {
+		r.Identify(v.req, x.request.client, x.peer.Addr())
+	}
+}
+
+// reuseLogin sends the request on a connection that belongs to its client, and reports false if there is none for it.
+func (a *attempt) reuseLogin() bool {
+	x := a.x
+	client, _ := loginClientOf(x)
+	l := x.w.idle.logins.Take(client, &x.request.login, func(l *login.Binding) bool {
+		_, streams := l.Conn.(*h2Conn)
+		return l.Server == a.server && l.Options == a.options && l.Name == a.name && (!streams || a.mayStream())
+	})
+	if l == nil {
+		return false
+	}
+	switch c := l.Conn.(type) {
+	case *h2Conn:
+		c.take(x)
+	case *serverConn:
+		x.w.loop.Disarm(&c.timer)
+		c.x, c.reused = x, true
+		a.up = c
+		a.send()
+	}
+	return true
+}
+
+// logIn reserves the connection for the client, before it carries credentials. A gateway's carries only one request anyway.
+func (a *attempt) logIn() {
+	switch u := a.up.(type) {
+	case *serverConn:
+		a.bind(u, &u.login).Sent(&a.x.request.login)
+	case *serverStream:
+		a.bind(u.m, &u.m.login).Sent(&a.x.request.login)
+	}
+}
+
+// bind returns the binding of c, which c keeps in own. It reserves c for the client if c has none yet.
+func (a *attempt) bind(c login.Conn, own **login.Binding) *login.Binding {
+	if *own == nil {
+		client, idle := loginClientOf(a.x)
+		*own = &login.Binding{Conn: c, Pool: a.x.admission.pool, Server: a.server, Options: a.options, Name: a.name, Idle: idle}
+		a.x.w.idle.logins.Add(client, *own)
+	}
+	return *own
+}

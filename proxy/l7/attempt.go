@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/pharos-lb/pharos/proxy/l7/login"
 	"github.com/pharos-lb/pharos/proxy/l7/reason"
 	"github.com/pharos-lb/pharos/proxy/loop"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
@@ -118,8 +119,6 @@ func (a *attempt) givenUp() {
 }
 
 // reach sends the request to the server. It reuses a connection if it can, unless fresh is set.
-//
-// A request to switch protocols always uses HTTP/1.1, since HTTP/2 has no Upgrade.
 func (a *attempt) reach(fresh bool) {
 	x := a.x
 	x.become(connecting)
@@ -127,7 +126,10 @@ func (a *attempt) reach(fresh bool) {
 		a.reachGateway(how)
 		return
 	}
-	if a.options.HTTP2 && x.request.protocol == nil && !a.plain {
+	if x.request.login.Bound && !fresh && a.reuseLogin() {
+		return
+	}
+	if a.mayStream() {
 		x.w.multiplexed(x, fresh)
 		return
 	}
@@ -136,6 +138,9 @@ func (a *attempt) reach(fresh bool) {
 	}
 	a.up = x.w.dial(x)
 }
+
+// mayStream reports whether the request may use HTTP/2. A request to switch protocols may not, since HTTP/2 has no Upgrade.
+func (a *attempt) mayStream() bool { return a.options.HTTP2 && a.x.request.protocol == nil && !a.plain }
 
 // reuse sends the request on an idle connection of HTTP/1.1, and reports false if there
 // is none that may carry it.
@@ -169,6 +174,9 @@ func (a *attempt) send() {
 	if x.steps.effects != nil && x.steps.effects.witness != nil {
 		_, a.streamed = a.up.(*serverStream)
 		a.sends++
+	}
+	if x.request.login.Leg != login.None {
+		a.logIn()
 	}
 	a.up.start(x.request.head)
 	if r := &x.request; r.withBody && (r.done || r.bytes > 0) {

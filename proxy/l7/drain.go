@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pharos-lb/pharos/proxy/l7/login"
 	"github.com/pharos-lb/pharos/proxy/l7/reason"
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/loop/walk"
@@ -298,7 +299,11 @@ func (w *worker) cut(server *pool.Server) {
 	}
 	dropIdle()
 	// More connections may become idle during the walk.
-	walk.Each(w.loop, &w.sessions, func(s *session) { s.exchanges(find); abort() }, dropIdle)
+	walk.Each(w.loop, &w.sessions, func(s *session) {
+		w.idle.logins.Retire(s.conn, func(l *login.Binding) bool { return l.Server == server })
+		s.exchanges(find)
+		abort()
+	}, dropIdle)
 	for m := range w.mirrors {
 		find(&m.x)
 	}

@@ -169,6 +169,7 @@ func (x *exchange) forward() {
 	waits, expects := measures || x.upload.mustWait(req), req.Continue
 	req.Continue = expects && !waits && gateway == nil // the server must not invite the body again
 	x.request.write(&x.w.view, &p)
+	x.w.view.noteCredentials()
 	x.request.key = target.Key(&x.w.view)
 	if x.rule != nil && x.rule.Mirror != nil {
 		startMirror(x)
@@ -196,7 +197,7 @@ func (x *exchange) target() *pool.Pool {
 	case spare != nil:
 		return spare
 	case r.Split != nil:
-		if bound := x.affinity.among(x, r.Targets); bound != nil {
+		if bound := x.affinity.sideOf(x, r); bound != nil {
 			return bound
 		}
 		return r.Targets[r.Split.Pick(rand.Uint64())]

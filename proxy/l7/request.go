@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pharos-lb/pharos/proxy/l7/login"
 	"github.com/pharos-lb/pharos/proxy/l7/transform"
 	"github.com/pharos-lb/pharos/proxy/observe/meter"
 	"github.com/pharos-lb/pharos/proxy/wire/http1"
@@ -37,6 +38,8 @@ type requestFacts struct {
 	reported   bool // a trusted proxy has reported its origin
 
 	addedName []byte // a field for the server that a step has added; nil: none
+
+	login login.Request
 
 	key    uint64        // the hash by which a server is chosen
 	bytes  int64         // length of the body so far, as the client sent it
@@ -98,7 +101,7 @@ func (r *request) remember(b []byte, trailer []http1.Field) {
 func (r *request) copied() request {
 	facts := r.requestFacts
 	facts.protocol, facts.key, facts.bytes, facts.forgot, facts.late = nil, 0, 0, false, nil
-	facts.reported = false
+	facts.reported, facts.login.Bound = false, false
 	return request{head: bytes.Clone(r.head), requestFacts: facts}
 }
 

@@ -32,6 +32,9 @@ func (x *exchange) route() {
 	if d.Path != nil {
 		v.replacePath(d.Path)
 	}
+	if !x.w.idle.logins.Empty() {
+		v.findLogin()
+	}
 	if len(d.Checks) > 0 {
 		x.steps.wants().checks = d.Checks
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/frontend"
+	"github.com/pharos-lb/pharos/proxy/l7/login"
 	"github.com/pharos-lb/pharos/proxy/l7/remote"
 	"github.com/pharos-lb/pharos/proxy/loop"
 	"github.com/pharos-lb/pharos/proxy/observe/meter"
@@ -35,6 +36,7 @@ type subrequestState struct {
 	parent   *exchange
 	of       step.Subrequest
 	host     *remote.Host
+	login    login.Request
 	resolved bool  // The name was looked up for this request.
 	ended    bool  // The outcome is settled, or the client has gone.
 	cause    error // the last failure of a server
@@ -65,6 +67,7 @@ func (pl *pipeline) ask(of step.Subrequest, rest []step.Step) {
 	s := w.takeSubrequest()
 	s.parent, s.of, s.host = pl.x, of, w.remotes.Of(to, w.loop.Now())
 	s.x.l, s.x.request.head = pl.x.l, of.AppendHead(s.x.request.head[:0], &w.view)
+	s.login = w.view.loginFor(login.InHead(s.x.request.head), func(p *pool.Pool) bool { return p == s.host.Pool })
 	s.heldText, s.held.rest = w.view.req.CopyTo(&s.held.request, s.heldText), rest
 	pl.park(&s.held)
 	w.loop.Arm(&s.timer, to.Timeout)
@@ -78,7 +81,7 @@ func (pl *pipeline) ask(of step.Subrequest, rest []step.Step) {
 func (s *subrequest) send() {
 	x := &s.x
 	x.reset()
-	x.request.requestFacts = requestFacts{method: meter.Get, replayable: true, done: true}
+	x.request.requestFacts = requestFacts{method: meter.Get, replayable: true, done: true, login: s.login}
 	x.isCopy, x.frontend, x.began, x.affinity.server = true, subrequestFrontend, x.w.loop.Now(), s.host.Preferred()
 	x.become(routing)
 	x.admission.enter(s.host.Pool)

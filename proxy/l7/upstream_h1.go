@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/pharos-lb/pharos/proxy/l7/login"
 	"github.com/pharos-lb/pharos/proxy/l7/reason"
 	"github.com/pharos-lb/pharos/proxy/loop"
 	"github.com/pharos-lb/pharos/proxy/loop/tlsconn"
@@ -31,6 +32,8 @@ type serverConn struct {
 	framed     bool          // The response comes in records of FastCGI: see gatewayConn.
 	since      time.Duration // idle since
 	place      idlePlace
+	login      *login.Binding // nil: no login has started on the connection
+	postponed  bool           // The field in has a challenge that waits for the end of the request.
 
 	reading   bool // the head was read, and the body follows
 	keep      bool // the server keeps the connection
@@ -63,6 +66,9 @@ func (u *serverConn) start(head []byte) {
 
 // body sends a piece of the request's body, and its end.
 func (u *serverConn) body(b []byte, done bool, trailer []http1.Field) {
+	if done && u.postponed {
+		u.w.loop.Post(u.resumeChallenge)
+	}
 	if !u.x.request.chunked {
 		u.conn.Send(b)
 		return
@@ -180,6 +186,12 @@ func (u *serverConn) receive(b []byte) {
 func (u *serverConn) readHead(b []byte) (n int, fine bool) {
 	x, res := u.x, &u.w.response
 	n, err := res.Parse(b, &u.w.responseLimits, x.request.isHead)
+	if n > 0 && res.Status >= 200 && (u.login != nil || login.Demanded(res)) {
+		if u.postponeChallenge(res) {
+			return 0, true
+		}
+		x.attempt.bind(u, &u.login).Answered(&x.request.login, res)
+	}
 	switch {
 	case err != nil:
 		x.down.flush()
@@ -208,6 +220,30 @@ func (u *serverConn) readHead(b []byte) (n int, fine bool) {
 	return n, true
 }
 
+// postponeChallenge makes a login's challenge wait until the server has the whole request, and reports whether it must. An
+// early response would close both connections, and the handshake would fail. The server reads the rest for the same reason.
+// A client that has sent none of its body may be waiting for 100 (Continue), so it gets the challenge at once.
+func (u *serverConn) postponeChallenge(res *http1.Response) bool {
+	u.postponed = u.login != nil && res.KeepAlive && u.x.request.bytes > 0 && !u.delivered() && login.Continues(res)
+	if u.postponed {
+		u.conn.Pause()
+	}
+	return u.postponed
+}
+
+// delivered reports whether nothing of the request remains to be sent.
+func (u *serverConn) delivered() bool {
+	return u.x.upload.sent() && (u.broken || u.conn.Pending() == 0)
+}
+
+func (u *serverConn) resumeChallenge() {
+	if u.postponed && u.x != nil && u.delivered() {
+		u.postponed = false
+		u.conn.Resume()
+		u.receive(nil)
+	}
+}
+
 // pushBack sends the received bytes to the client, and stops reading from the server until the
 // client has taken them.
 func (u *serverConn) pushBack() {
@@ -230,6 +266,9 @@ func (u *serverConn) complete(keep bool) {
 
 // Drained implements [loop.Handler].
 func (u *serverConn) Drained() {
+	if u.postponed {
+		u.w.loop.Post(u.resumeChallenge)
+	}
 	if u.x != nil && !u.gone {
 		u.x.upload.drained()
 	}
@@ -307,6 +346,8 @@ func (u *serverConn) finish(keep, whole bool) {
 	switch {
 	case !whole:
 		u.abort()
+	case keep && u.login != nil:
+		u.w.idle.hold(u)
 	case keep:
 		u.w.idle.release(u)
 	case last && !u.serverEOF && u.options.TLS == nil && u.conn.Pending() == 0:
@@ -315,6 +356,16 @@ func (u *serverConn) finish(keep, whole bool) {
 		// client's last bytes yet.
 		u.abort()
 	default:
+		u.drop()
+	}
+}
+
+// Free implements [login.Conn].
+func (u *serverConn) Free() bool { return u.x == nil }
+
+// Retire implements [login.Conn]. A busy connection is closed when its exchange finishes.
+func (u *serverConn) Retire() {
+	if u.Free() {
 		u.drop()
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/endpoint"
+	"github.com/pharos-lb/pharos/proxy/l7/login"
 	"github.com/pharos-lb/pharos/proxy/loop"
 	"github.com/pharos-lb/pharos/proxy/loop/tlsconn"
 	"github.com/pharos-lb/pharos/proxy/pool"
@@ -56,6 +57,10 @@ type h2Conn struct {
 	one     *serverConn       // handles all events if the server chose HTTP/1.1; otherwise nil
 	timer   loop.Timer
 
+	// private says that the connection was made for a login, and is never shared. login is set once it is established.
+	private bool
+	login   *login.Binding
+
 	streams []*serverStream // the streams that have an exchange; they wait until the connection is established
 	// ceiling is the number of streams that the server really accepts, whatever its SETTINGS say. A refusal lowers
 	// it to the number of open streams, and each response raises it by one.
@@ -102,6 +107,7 @@ func (w *worker) flushStreams() {
 // multiplexed sends x's request on a connection that has room for another stream, or
 // makes a new connection for it.
 func (w *worker) multiplexed(x *exchange, fresh bool) {
+	private := x.request.login.Leg != login.None
 	if all := w.h2Conns[x.attempt.server]; all != nil && !fresh {
 		if all.single && x.attempt.reuse() {
 			return
@@ -112,7 +118,7 @@ func (w *worker) multiplexed(x *exchange, fresh bool) {
 			}
 		}
 		for _, m := range all.conns {
-			if m.name == x.attempt.name && m.room(all.single) {
+			if !private && !m.private && m.name == x.attempt.name && m.room(all.single) {
 				m.take(x)
 				return
 			}
@@ -121,7 +127,7 @@ func (w *worker) multiplexed(x *exchange, fresh bool) {
 	}
 	all := w.h2ConnsOf(x.attempt.server)
 	m := &h2Conn{w: w, server: x.attempt.server, options: x.attempt.options, name: x.attempt.name, ceiling: all.limit, silence: pingAfter}
-	m.timer.Fire = m.expired
+	m.timer.Fire, m.private = m.expired, private
 	all.conns = append(all.conns, m)
 	m.conn = w.connect(x, false, m)
 	w.loop.Arm(&m.timer, m.options.Connect)
@@ -314,6 +320,25 @@ func (m *h2Conn) retire() {
 	}
 }
 
+// Free implements [login.Conn].
+func (m *h2Conn) Free() bool { return m.room(false) }
+
+// Retire implements [login.Conn]. It leaves the close to the timer, since a method of the connection may be running.
+func (m *h2Conn) Retire() {
+	m.leaving = true
+	if len(m.streams) == 0 {
+		m.w.loop.Arm(&m.timer, 0)
+	}
+}
+
+// keep returns how long m stays open without a request.
+func (m *h2Conn) keep() time.Duration {
+	if m.login != nil {
+		return m.login.Keep()
+	}
+	return m.options.Idle
+}
+
 // leave closes m, which carries no request.
 func (m *h2Conn) leave() {
 	if m.gone {
@@ -334,6 +359,7 @@ func (m *h2Conn) leave() {
 
 // unlist removes m from the list of its server's connections.
 func (m *h2Conn) unlist() {
+	m.w.idle.logins.Forget(m.login)
 	all := m.w.h2Conns[m.server]
 	if all == nil {
 		return
@@ -363,7 +389,7 @@ func (m *h2Conn) look() {
 	}
 	w, now, next := m.w, m.w.loop.Now(), pingAgain
 	if len(m.streams) == 0 {
-		next = m.options.Idle - (now - m.idle)
+		next = m.keep() - (now - m.idle)
 		if m.leaving || next <= 0 {
 			m.leave()
 			return
@@ -400,7 +426,7 @@ func (all *h2Conns) makeRoom() {
 	if len(all.conns) < usualIdle {
 		return
 	}
-	if i := slices.IndexFunc(all.conns, func(m *h2Conn) bool { return len(m.streams) == 0 }); i >= 0 {
+	if i := slices.IndexFunc(all.conns, func(m *h2Conn) bool { return len(m.streams) == 0 && m.login == nil }); i >= 0 {
 		all.conns[i].retire()
 	}
 }

@@ -253,6 +253,9 @@ func (a *h2Events) Response(hs *http2.Stream, res *http2.Response, end bool) {
 		}
 		return
 	}
+	if m.login != nil {
+		m.login.Answered(&x.request.login, r)
+	}
 	if x.attempt.declines(r) || x.attempt.replaced(r, end) || x.attempt.diverted(r.Status, true) {
 		return
 	}

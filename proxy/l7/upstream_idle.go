@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pharos-lb/pharos/proxy/l7/login"
 	"github.com/pharos-lb/pharos/proxy/loop"
 	"github.com/pharos-lb/pharos/proxy/pool"
 )
@@ -15,6 +16,11 @@ type idlePool struct {
 	surplus  *surplusRoom // shared by all loops
 	byServer map[*pool.Server]*idleServers
 	private  map[loop.Conn][]*serverConn // These have named a client connection in their PROXY header.
+	logins   login.Table                 // These connections are in no stack, and may be busy or use HTTP/2.
+}
+
+func newIdlePool(l loop.Loop, surplus *surplusRoom) idlePool {
+	return idlePool{loop: l, surplus: surplus, byServer: map[*pool.Server]*idleServers{}, private: map[loop.Conn][]*serverConn{}}
 }
 
 // idleServers is a stack of the idle connections to one server. The most recent one is used first, so that the
@@ -123,6 +129,17 @@ func (p *idlePool) release(u *serverConn) {
 	u.conn.Resume()
 }
 
+// hold keeps u, on which a login has started, for its client.
+func (p *idlePool) hold(u *serverConn) {
+	if u.login.Ended() {
+		u.drop()
+		return
+	}
+	u.in = reclaim(u.in)
+	p.loop.Arm(&u.timer, u.login.Keep())
+	u.conn.Resume()
+}
+
 // unlist takes u out of its stack, wherever it is.
 func (u *serverConn) unlist() {
 	at := u.place
@@ -147,6 +164,7 @@ func (u *serverConn) unlist() {
 // forget removes all traces of a connection that is closed. Its server may have left the configuration, and its
 // client may have gone. unlist leaves empty lists, so that release does not allocate.
 func (p *idlePool) forget(u *serverConn) {
+	p.logins.Forget(u.login)
 	if u.place.in != nil {
 		u.unlist()
 	}
@@ -167,6 +185,7 @@ func (list *idleServers) dropAll() {
 
 // dropPrivate closes the idle connections that only a client that has gone could use.
 func (p *idlePool) dropPrivate(front loop.Conn) {
+	p.logins.Retire(front, func(*login.Binding) bool { return true })
 	for len(p.private[front]) > 0 {
 		p.private[front][0].drop()
 	}
@@ -183,8 +202,9 @@ func (list *idleServers) newestNamed(name string) *serverConn {
 	return nil
 }
 
-// closeAll closes all connections, and returns their number.
+// closeAll closes all connections except each client's latest login, and returns their number.
 func (p *idlePool) closeAll() (closed int) {
+	closed = p.logins.Shrink()
 	for _, list := range p.byServer {
 		closed += list.count
 		list.dropAll()

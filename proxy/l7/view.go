@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/frontend"
+	"github.com/pharos-lb/pharos/proxy/l7/login"
 	"github.com/pharos-lb/pharos/proxy/l7/transform"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
 	"github.com/pharos-lb/pharos/proxy/step"
@@ -231,6 +232,7 @@ func (v *view) Onward() step.Onward {
 	}
 	v.onward = edits.AppendAdded(v.x.request.appendAdded(v.onward, edits))
 	out.Fields = v.onward
+	out.ConnectionLogin = v.x.request.login.Bound || login.In(out.Fields) != login.None
 	return out
 }
 

@@ -113,7 +113,7 @@ func newWorker(s *shared, l loop.Loop, number int) *worker {
 		number:         number,
 		replies:        reply.NewBuilder(l),
 		mirrors:        make(map[*mirror]struct{}),
-		idle:           idlePool{l, &s.surplus, map[*pool.Server]*idleServers{}, map[loop.Conn][]*serverConn{}},
+		idle:           newIdlePool(l, &s.surplus),
 		h2Conns:        make(map[*pool.Server]*h2Conns),
 		responseLimits: http1.ResponseLimits(),
 	}

@@ -71,6 +71,19 @@ func (p *Pool) Persisted(name []byte) *Server {
 	return v.members[i].Server
 }
 
+// Keeps reports whether a client that has logged in its connection to s may stay there. Unlike a session, a login can be
+// repeated elsewhere, so it ends when s gets no new requests. midway says that the handshake has yet to finish. It may do
+// that at a draining server, but never at a passive one.
+func (p *Pool) Keeps(s *Server, midway bool) bool {
+	v := p.view.Load()
+	i, ok := v.names[s.Name]
+	if !ok || v.members[i].Server != s {
+		return false
+	}
+	m := &v.members[i]
+	return m.Effective > 0 || m.ZoneUse == Reserve || midway && m.persisted && v.active == nil
+}
+
 // Full reports whether the server is at its limit at this moment. A request of
 // a session then goes to another server, but the session stays bound to this
 // one.

@@ -106,6 +106,8 @@ type Onward struct {
 	Host, Target []byte
 	Fields       []http1.Field
 	OtherLogin   bool // The request has passed the login of another route than its own.
+	// ConnectionLogin says that the server may know the user from the connection, as with NTLM. No header need show that.
+	ConnectionLogin bool
 }
 
 // Names are the names of the objects that serve a request.

@@ -82,6 +82,9 @@ func (s *Step) request(r step.Request, until time.Time) step.Result {
 		return step.Result{}
 	}
 	q.onward = r.Onward()
+	if q.onward.ConnectionLogin { // Even a public response is not served, since the server must see each leg of the handshake.
+		return step.Result{}
+	}
 	q.personal = q.personal || s.Known || q.onward.OtherLogin
 	if s.ignores(config.IgnoreCookie) {
 		q.cookies, q.session = false, false
