@@ -270,3 +270,8 @@ func TestALoopbackListenerThatDoesTheSameAsAPublicOneIsLeftOut(t *testing.T) {
 		}
 	}
 }
+
+func TestNTLMNeedsNoSetting(t *testing.T) {
+	const site = "location / { proxy_pass http://a; } } upstream a { server 192.0.2.9; ntlm; } server { listen 81;"
+	checkConversions(t, []conversion{{name: "ntlm", server: site, note: "keeps such a server connection for its client alone"}})
+}

@@ -41,8 +41,11 @@ const (
 	Unreached  = "no HTTP request reaches this line"
 	keptCase   = "Pharos keeps the letter case of HTTP/1.1 header names"
 	pooled     = "Pharos keeps connections open and reuses server connections"
+	shared     = "clients share idle server connections, except those with an NTLM or Negotiate login, or a PROXY header"
 	unusedRate = "this limit applies to no listener"
 	noPass     = "this rule has no effect in HAProxy either, whatever its manual says: later rules still apply"
+
+	keptForLogin = "a client stays on its server during and after an NTLM or Negotiate login; other requests are balanced separately"
 )
 
 // Unneeded has the directives that need no counterpart, by their first words. Longer ones count first.
@@ -72,7 +75,7 @@ var Unneeded = map[string]string{
 	"stats": Statistics, "option forwardfor": "servers always get the client's address in X-Forwarded-For and X-Real-IP",
 	"option forwardfor if-none": "Pharos always adds the address that it sees to X-Forwarded-For: trusted_sources lists the proxies that may report the client's address",
 	"option http-server-close":  pooled, "option http-keep-alive": pooled, "option httpclose": pooled, "option forceclose": pooled, "option http-tunnel": pooled,
-	"option http-pretend-keepalive": pooled, "option prefer-last-server": pooled, "http-reuse": pooled, "option http-no-delay": byItself, "option http-use-proxy-header": byItself,
+	"option http-pretend-keepalive": pooled, "option prefer-last-server": keptForLogin, "http-reuse": shared, "option http-no-delay": byItself, "option http-use-proxy-header": byItself,
 	"option redispatch": "Pharos tries another server if one fails", "retries": "Pharos tries another server if one fails; the pool's retry setting limits the attempts",
 	"option abortonclose": byItself, "option allbackups": "no pool has several backups", "option persist": "no session persistence applies to a server that can be marked down", "option tcpka": byItself, "option clitcpka": byItself, "option srvtcpka": byItself,
 	"clitcpka-cnt": byItself, "clitcpka-idle": byItself, "clitcpka-intvl": byItself, "srvtcpka-cnt": byItself, "srvtcpka-idle": byItself, "srvtcpka-intvl": byItself,
@@ -132,6 +135,7 @@ const sameForQUIC = "a listener has the same rules for TCP and QUIC: use its den
 
 // Impossible has the nearest alternative of directives that have no counterpart.
 var Impossible = map[string]string{
+	"http-reuse never":    shared + ": if the servers tie other state to a connection, use a tcp listener",
 	"quic-initial reject": sameForQUIC, "quic-initial dgram-drop": sameForQUIC,
 	"filter": "Pharos has no filters: the closest route settings are cache, compress and auth.forward", "use-server": "a route selects a pool, not a server: create a pool with only this server",
 	"http-send-name-header": "Pharos sets headers before it chooses the server: give each server its own route and pool", "persist": "Pharos has no RDP cookie persistence: use balance source_hash",

@@ -14,6 +14,8 @@ func TestTheReportSaysWhatALineReallyDoes(t *testing.T) {
 		{Name: "a relay for syslog", Rules: "log-forward logs\ndgram-bind :514", Lost: "write a udp or tcp listener"},
 		{Name: "the Data Plane API", Rules: "program api\ncommand /usr/bin/dataplaneapi --port 5555", Note: "only manages HAProxy"},
 		{Name: "another program", Rules: "program agent\ncommand /usr/bin/agent", Lost: "as a service of its own"},
+		{Name: "no shared connections", Rules: own + "http-reuse never", Lost: "clients share idle server connections"},
+		{Name: "shared connections", Rules: own + "http-reuse safe", Note: "except those with an NTLM or Negotiate login"},
 		{Name: "a marked packet", Rules: "http-response set-tos 8", Lost: "does not mark packets"},
 		{Name: "a priority in a queue", Rules: own + "http-request set-priority-class int(1)", Lost: "has no priorities"},
 		{Name: "a priority without a queue", Rules: "http-request set-priority-class int(1)", Note: "no request waits"},

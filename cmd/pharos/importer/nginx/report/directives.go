@@ -78,6 +78,7 @@ var notNeeded = []struct {
 	{"Pharos uses HTTP/1.1 with keep-alive for server connections", []string{
 		"proxy_http_version", "keepalive", "keepalive_requests", "check_keepalive_requests", "keepalive_time", "proxy_socket_keepalive", "so_keepalive", "zone", "chunked_transfer_encoding",
 	}},
+	{"Pharos detects NTLM and Negotiate logins, and keeps such a server connection for its client alone", []string{"ntlm", "ntlm_timeout"}},
 	{"Pharos uses secure TLS defaults", []string{
 		"ssl", "ssl_session_*", "ssl_prefer_server_ciphers", "ssl_ciphers", "ssl_dhparam", "ssl_ecdh_curve", "ssl_buffer_size", "ssl_early_data", "ssl_conf_command",
 		"ssl_verify_depth", "ssl_engine", "ssl_handshake_timeout", "proxy_ssl_protocols", "proxy_ssl_ciphers", "proxy_ssl_session_reuse", "proxy_ssl_verify_depth",
