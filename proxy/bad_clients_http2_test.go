@@ -213,7 +213,7 @@ func TestHTTP2BodiesBeyondTheWindow(t *testing.T) {
 	a := attack(t, s.address)
 	a.get(1, "/wait", false)
 	var all int
-	for all < 2<<20 { // the connection's window is 1 MiB, a stream's less
+	for all < 2<<20 { // more than the stream's window
 		_ = a.fr.WriteData(1, false, make([]byte, 16<<10))
 		all += 16 << 10
 	}

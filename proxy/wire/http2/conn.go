@@ -39,8 +39,7 @@ type conn struct {
 
 	// Flow control.
 	sendWindow    int // never below 0
-	recvWindow    int
-	credit        int // bytes consumed, but not yet returned by WINDOW_UPDATE
+	credit        int // bytes received, but not yet returned by WINDOW_UPDATE
 	initialWindow int // the peer's initial window for new streams
 	peerStreams   int // number of streams that the server allows
 	growth        growth
@@ -57,7 +56,7 @@ func (c *conn) init(shared *Shared, out Output, config *Config) {
 	c.decoder = hpack.NewDecoder(tableSize, c.field)
 	c.decoder.SetMaxStringLength(2 * config.Limits.Head)
 	c.encoder.limit = tableSize
-	c.sendWindow, c.recvWindow, c.initialWindow = defaultWindow, defaultWindow, defaultWindow
+	c.sendWindow, c.initialWindow = defaultWindow, defaultWindow
 	c.peerStreams = assumedStreams
 	c.peerLast = maxStreamID
 	c.floodLimits = newFloodLimits(config.Strikes)
@@ -135,7 +134,6 @@ func (c *conn) end(why Reset) {
 		c.remove(s)
 		c.h.Reset(s, why)
 	}
-	c.growth.release(c.shared.Windows)
 	c.frames.in = nil
 	if c.block != nil {
 		c.shared.releaseBlock(c.block)

@@ -62,7 +62,7 @@ var (
 	ErrSetting       = &Error{Code: ProtocolError, Reason: "setting is out of range"}
 	ErrSettingWindow = &Error{Code: FlowControlError, Reason: "initial window is out of range, or makes a stream's window overflow"}
 	ErrPush          = &Error{Code: ProtocolError, Reason: "server push is not allowed"}
-	ErrConnWindow    = &Error{Code: FlowControlError, Reason: "connection's window is exceeded or overflows"}
+	ErrConnWindow    = &Error{Code: FlowControlError, Reason: "connection's window overflows"}
 	ErrNoIncrement   = &Error{Code: ProtocolError, Reason: "window update by 0"}
 	ErrDependency    = &Error{Code: ProtocolError, Reason: "stream depends on itself"}
 	ErrResets        = &Error{Code: EnhanceYourCalm, Reason: "too many streams were reset before they were answered"}

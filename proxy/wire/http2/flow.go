@@ -1,6 +1,9 @@
 package http2
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // receiveData updates the stream for a received DATA frame of n bytes, of which
 // size bytes are data without padding (RFC 9113 sections 6.9, 8.1.1).
@@ -30,29 +33,57 @@ func (s *Stream) receiveData(n, size int, end bool) *Error {
 func (s *Stream) consumed(n int) {
 	c := s.c
 	s.unconsumed -= n
+	if s.remoteEnded {
+		if s.unconsumed == 0 { // The response may take long, and other streams need the memory.
+			s.releaseGrowth()
+		}
+		return
+	}
 	s.credit += n
-	if s.credit >= s.window/2 && !s.remoteEnded {
+	if s.credit >= s.window/2 {
 		c.adapt(s)
 	}
-	if s.credit >= s.window/2 && !s.remoteEnded {
-		c.queue(appendWindowUpdate(c.buffer(), s.id, s.credit))
-		s.recvWindow += s.credit
-		s.credit = 0
-		c.unread(headerLength + 4)
+	switch {
+	case s.credit >= s.window/2:
+		s.update()
+		s.credit, s.advanced = 0, 0
+	case s.owed() >= advanceStep && s.needsAdvance():
+		s.update()
 	}
-	c.giveBack(n)
 }
 
-// giveBack does the same for the connection's window. Paused streams may hold so much of it that
-// half can never be returned. So a peer whose window is nearly used up gets the credit earlier: as
-// soon as the credit at least doubles its window, and is enough for a full frame. giveBack is
-// called for each DATA frame, even if n is 0.
-func (c *conn) giveBack(n int) {
-	c.credit += c.growth.keepBack(n, c.shared.Windows)
-	short := c.recvWindow < c.config.ConnWindow/4 && c.credit >= max(c.recvWindow, maxFrame)
-	if (short || c.credit >= c.config.ConnWindow/2) && c.dead == nil {
+// advanceStep is the credit that a client gets in advance while another of its streams is blocked. In
+// that state, curl (8.23) sends only 64 KiB for each frame that it receives, or else once a second.
+const advanceStep = 32 << 10
+
+// needsAdvance reports whether only the client delays the stream, and another of its streams is blocked.
+func (s *Stream) needsAdvance() bool {
+	c := s.c
+	blocked := func(other *Stream) bool { return other != s && other.recvWindow == 0 && !other.remoteEnded }
+	return c.server && s.unconsumed < advanceStep && c.out.Pending() == 0 && slices.ContainsFunc(c.streams.open, blocked)
+}
+
+// owed returns the credit that the peer has not got yet.
+func (s *Stream) owed() int { return s.credit - int(s.advanced) }
+
+// update sends that credit.
+func (s *Stream) update() {
+	c, n := s.c, s.owed()
+	if n == 0 {
+		return
+	}
+	c.queue(appendWindowUpdate(c.buffer(), s.id, n))
+	s.recvWindow += n
+	s.advanced = int32(s.credit)
+	c.unread(headerLength + 4)
+}
+
+// arrived returns the n bytes of a DATA frame to the connection's window, also if they are
+// dropped. So half of that window is always open, and no frame can exceed it.
+func (c *conn) arrived(n int) {
+	c.credit += n
+	if c.credit >= c.config.ConnWindow/2 {
 		c.queue(appendWindowUpdate(c.buffer(), 0, c.credit))
-		c.recvWindow += c.credit
 		c.credit = 0
 		c.unread(headerLength + 4)
 	}

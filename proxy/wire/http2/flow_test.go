@@ -2,6 +2,7 @@ package http2
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -136,11 +137,11 @@ func TestReceiveWindows(t *testing.T) {
 	}
 	small := func(c *Config) { c.StreamWindow, c.ConnWindow = 4*maxFrame, 8*maxFrame }
 
-	t.Run("given back only when it was passed on", func(t *testing.T) {
+	t.Run("given back to the connection at once, and to the stream when it was passed on", func(t *testing.T) {
 		p := clientOf(t, small)
 		p.want(p.feed(p.post(1), upload(p, 1, 4)), nil)
-		if got := p.frames(); len(got) != 0 {
-			t.Fatalf("sent %q", got)
+		if diff := cmp.Diff([]string{fmt.Sprintf("WINDOW_UPDATE 0 %d", 4*maxFrame)}, p.frames()); diff != "" {
+			t.Fatal(diff)
 		}
 		s := p.h.streams[1]
 		s.Consume(maxFrame)
@@ -157,7 +158,7 @@ func TestReceiveWindows(t *testing.T) {
 		s.Consume(2 * maxFrame)
 		s.Consume(100_000) // more than was received
 		p.shared.Flush()
-		if diff := cmp.Diff([]string{fmt.Sprintf("WINDOW_UPDATE 1 %d", 2*maxFrame), fmt.Sprintf("WINDOW_UPDATE 0 %d", 4*maxFrame)}, p.frames()); diff != "" {
+		if diff := cmp.Diff([]string{fmt.Sprintf("WINDOW_UPDATE 1 %d", 2*maxFrame)}, p.frames()); diff != "" {
 			t.Error(diff)
 		}
 		p.want(p.feed(upload(p, 1, 4)), nil)
@@ -165,13 +166,9 @@ func TestReceiveWindows(t *testing.T) {
 	t.Run("stream's window is exceeded (6.9.1)", func(t *testing.T) {
 		p := clientOf(t, small)
 		p.want(p.feed(p.post(1), upload(p, 1, 4), data(1, "x", false)), nil)
-		if diff := cmp.Diff([]string{"RST_STREAM 1 FLOW_CONTROL_ERROR", fmt.Sprintf("WINDOW_UPDATE 0 %d", 4*maxFrame)}, p.frames()); diff != "" {
+		if diff := cmp.Diff([]string{fmt.Sprintf("WINDOW_UPDATE 0 %d", 4*maxFrame), "RST_STREAM 1 FLOW_CONTROL_ERROR"}, p.frames()); diff != "" {
 			t.Error(diff)
 		}
-	})
-	t.Run("connection's window is exceeded (6.9.1)", func(t *testing.T) {
-		p := clientOf(t, small)
-		p.want(p.feed(p.post(1), p.post(3), p.post(5), upload(p, 1, 4), upload(p, 3, 4), data(5, "x", false)), ErrConnWindow)
 	})
 	t.Run("data of a stream that we have reset gives the connection's window back", func(t *testing.T) {
 		p := clientOf(t, small)
@@ -188,15 +185,7 @@ func TestReceiveWindows(t *testing.T) {
 			t.Error(diff)
 		}
 	})
-	t.Run("what a stream held is given back when it ends", func(t *testing.T) {
-		p := clientOf(t, small)
-		for i := range uint32(20) {
-			id := 2*i + 1
-			p.want(p.feed(p.post(id), upload(p, id, 4), reset(id, Cancel)), nil)
-		}
-		p.want(p.feed(p.post(101), upload(p, 101, 4)), nil)
-	})
-	t.Run("within a frame, too", func(t *testing.T) {
+	t.Run("a stream that ends within a frame gives it back", func(t *testing.T) {
 		p := clientOf(t, small)
 		p.h.onData = func(s *Stream, _ []byte, _ bool) { s.Reset(Cancel) }
 		p.step = 1000
@@ -204,9 +193,9 @@ func TestReceiveWindows(t *testing.T) {
 			id := 2*i + 1
 			p.want(p.feed(p.post(id), upload(p, id, 1)), nil)
 		}
-		c := &p.server.conn
-		if got := c.recvWindow + c.credit; got != 8*maxFrame {
-			t.Errorf("the connection's window is %d, want %d", got, 8*maxFrame)
+		update := fmt.Sprintf("WINDOW_UPDATE 0 %d", 4*maxFrame)
+		if got := strings.Count(strings.Join(p.frames(), "\n"), update); got != 10 {
+			t.Errorf("%d times %s, want 10", got, update)
 		}
 	})
 	t.Run("padding is given back at once", func(t *testing.T) {
@@ -247,9 +236,9 @@ func TestReceiveWindows(t *testing.T) {
 	})
 }
 
-// Streams whose readers had paused once stopped all others, if they held more than half of the connection's window.
+// All other streams have filled their windows, and their readers have paused (RFC 9113 section 5.2.2).
 func TestPausedStreamsDoNotStopOthers(t *testing.T) {
-	for name, paused := range map[string]uint32{"upload": 3, "response": 65} {
+	for name, paused := range map[string]uint32{"upload": 127, "response": 99} {
 		for _, spare := range []int64{0, roomLeft} {
 			t.Run(fmt.Sprintf("%s, with %d bytes for growth", name, spare), func(t *testing.T) {
 				s, start := far(t)[name]()
@@ -271,57 +260,22 @@ func TestPausedStreamsDoNotStopOthers(t *testing.T) {
 	}
 }
 
-func TestUpdatesOfTheConnectionsWindow(t *testing.T) {
-	const window = 256 << 10 // of a stream; the connection has four times as much
-	fill := func(p *peer, stream uint32, n int) {
-		p.t.Helper()
-		for ; n > 0; n -= maxFrame {
-			p.want(p.feed(raw(frameData, 0, stream, make([]byte, min(n, maxFrame)))), nil)
-			p.take()
-		}
-	}
-	want := func(p *peer, increments ...int) {
-		p.t.Helper()
-		p.shared.Flush()
-		var got []int
-		for _, line := range p.frames() {
-			var n int
-			if _, err := fmt.Sscanf(line, "WINDOW_UPDATE 0 %d", &n); err == nil {
-				got = append(got, n)
-			}
-		}
-		if diff := cmp.Diff(increments, got); diff != "" {
-			p.t.Error(diff)
-		}
-	}
-	t.Run("one paused stream causes no more of them", func(t *testing.T) {
-		p := clientOf(t)
+// Without frequent updates, curl's upload crawls while its other uploads wait.
+func TestCreditComesEarlyBesideABlockedStream(t *testing.T) {
+	for held, want := range map[int]int{15: 2, 16: 8} {
+		p := clientOf(t, func(c *Config) { c.StreamWindow = 16 * maxFrame })
 		p.want(p.feed(p.post(1), p.post(3)), nil)
-		fill(p, 1, window)
-		p.h.onData = func(s *Stream, b []byte, _ bool) { s.Consume(len(b)) }
-		fill(p, 3, 4*window)
-		want(p, 2*window, 2*window)
-	})
-	t.Run("data that is not consumed can make one due", func(t *testing.T) {
-		p := clientOf(t)
-		p.want(p.feed(p.post(1), p.post(3), p.post(5), p.post(7)), nil)
-		fill(p, 1, window)
-		p.h.streams[1].Consume(window / 4)
-		want(p)
-		for _, id := range []uint32{3, 5, 7} {
-			fill(p, id, window)
+		full := strings.Repeat("x", maxFrame)
+		for range held {
+			p.want(p.feed(data(1, full, false)), nil)
 		}
-		want(p, window/4)
-	})
-	t.Run("a reader that takes single bytes causes no tiny ones", func(t *testing.T) {
-		p := clientOf(t)
-		for _, id := range []uint32{1, 3, 5, 7} {
-			p.want(p.feed(p.post(id)), nil)
-			fill(p, id, window)
+		for range 16 {
+			p.want(p.feed(data(3, full, false)), nil)
+			p.h.streams[3].Consume(maxFrame)
 		}
-		for range maxFrame {
-			p.h.streams[1].Consume(1)
+		p.shared.Flush()
+		if diff := cmp.Diff(slices.Repeat([]string{fmt.Sprintf("WINDOW_UPDATE 3 %d", 16*maxFrame/want)}, want), p.frames()); diff != "" {
+			t.Errorf("beside a stream that holds %d of 16 frames: %s", held, diff)
 		}
-		want(p, maxFrame)
-	})
+	}
 }

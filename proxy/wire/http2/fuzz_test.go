@@ -112,9 +112,8 @@ func (m *moody) GoAway(Code)        {}
 // invariants checks what must hold after each call.
 func (m *moody) invariants() {
 	c := m.c
-	held, queued := 0, 0
+	queued := 0
 	for i, s := range c.streams.open {
-		held += s.unconsumed
 		if s.closed || i > 0 && c.streams.open[i-1].id >= s.id || s.localEnded && s.remoteEnded {
 			m.t.Fatalf("stream %d is out of order or ended", s.id)
 		}
@@ -129,8 +128,8 @@ func (m *moody) invariants() {
 		m.t.Fatalf("%d streams wait, the queue holds %d", queued, len(c.waiting))
 	}
 	if c.dead == nil {
-		if sum := c.recvWindow + c.credit + held; sum != c.config.ConnWindow {
-			m.t.Fatalf("the connection's window leaks: %d + %d + %d, want %d", c.recvWindow, c.credit, held, c.config.ConnWindow)
+		if c.credit < 0 || c.credit >= c.config.ConnWindow/2 {
+			m.t.Fatalf("%d bytes of the connection's window of %d are not returned", c.credit, c.config.ConnWindow)
 		}
 	} else if len(c.streams.open) != 0 {
 		m.t.Fatal("streams are open after the end")

@@ -13,8 +13,7 @@ import (
 // trips, the reader or the path is slower than the window allows, and the window shrinks to the
 // configured size, since the node has to buffer all data that the reader has not consumed yet.
 //
-// Only the stream that needs it gets a larger window. The connection's window grows by the same
-// amount, so that the stream does not take capacity from the others.
+// Only the stream that needs it gets a larger window, and only until it ends.
 
 const (
 	// mostStreamWindow is the maximum size of a stream's window, enough for 425 Mbit/s at 150
@@ -23,6 +22,9 @@ const (
 	// growBy is the factor by which a window grows in one step. TCP's slow start doubles its
 	// window in each round trip, and a window update takes one round trip to have an effect.
 	growBy = 4
+	// A stream whose reader takes less than briskPace for a byte (1 MB/s) gets at least briskWindow,
+	// however near the peer is. A smaller window would cost more updates and system calls.
+	briskPace, briskWindow = time.Microsecond, 256 << 10
 )
 
 // Windows limits how much the windows of many connections may exceed their configured size in
@@ -76,10 +78,6 @@ type growth struct {
 
 	dialled time.Duration // At this time the SETTINGS were sent to a server. It is 0 for a client, and after the answer.
 	empty   time.Duration // This is how long the answer to the SETTINGS took. It is 0 if that is unknown.
-
-	// extra is how much the connection's window exceeds its configured size. surplus is the
-	// part of extra that no stream needs any more; it is not returned to the peer.
-	extra, surplus int
 }
 
 // growPing is the payload of the PING that measures the round trip.
@@ -145,61 +143,43 @@ func (c *conn) adapt(s *Stream) {
 	now := c.clock()
 	took := now - s.updated
 	s.updated = now
+	least := c.config.StreamWindow
+	if took < time.Duration(s.credit)*briskPace {
+		least = max(least, briskWindow)
+	}
 	switch {
 	case g.rtt == 0:
 	case 2*took < 3*g.rtt:
 		if s.left < 0 || s.left > int64(s.recvWindow) {
 			if !g.queued {
-				c.widen(s, min(max(growBy*s.window, g.known), mostStreamWindow)-s.window)
+				c.widen(s, min(max(growBy*s.window, g.known), mostStreamWindow))
 			}
 			c.askDistance() // the measured time may have been longer because of data in flight
 		}
 	case took > 4*g.rtt:
-		kept := min(s.credit, s.window-c.config.StreamWindow)
+		kept := max(min(s.owed(), s.window-least), 0)
 		s.credit -= kept
 		s.window -= kept
-		g.surplus += kept
+		c.shared.Windows.Give(kept)
 		g.known = 0
 	}
+	c.widen(s, least)
 }
 
-// widen enlarges the windows of s and of the connection by n bytes, if the node has enough
-// left.
-func (c *conn) widen(s *Stream, n int) {
-	g := &c.growth
-	if n <= 0 {
+// widen enlarges the window of s to size bytes, if the node has enough left.
+func (c *conn) widen(s *Stream, size int) {
+	more, all := size-s.window, c.shared.Windows
+	if more <= 0 || all == nil || !all.Take(more) {
 		return
 	}
-	spared := min(n, g.surplus)
-	if more := n - spared; more > 0 {
-		if !c.shared.Windows.Take(more) {
-			return
-		}
-		g.extra += more
-		c.recvWindow += more
-		c.queue(appendWindowUpdate(c.buffer(), 0, more))
-		c.unread(headerLength + 4)
-	}
-	g.surplus -= spared
-	s.window += n
-	s.credit += n // sent to the peer by the next window update
-	g.known = max(g.known, s.window)
+	s.window = size
+	s.credit += more // sent to the peer by the next window update
+	c.growth.known = max(c.growth.known, size)
 }
 
-// keepBack subtracts the connection's surplus from n bytes that are about to be returned to the
-// peer's window, and returns the rest.
-func (g *growth) keepBack(n int, all *Windows) int {
-	kept := min(n, g.surplus)
-	if kept > 0 {
-		g.surplus -= kept
-		g.extra -= kept
-		all.Give(kept)
-	}
-	return n - kept
-}
-
-// release returns the additional window bytes at the end of the connection.
-func (g *growth) release(all *Windows) {
-	all.Give(g.extra)
-	*g = growth{}
+// releaseGrowth returns the growth of a window that gets no more data to the node.
+func (s *Stream) releaseGrowth() {
+	least := s.c.config.StreamWindow
+	s.c.shared.Windows.Give(s.window - least)
+	s.window = least
 }

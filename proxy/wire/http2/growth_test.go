@@ -148,7 +148,7 @@ func TestWindowsOfSmallBodiesStay(t *testing.T) {
 }
 
 // The node has to buffer what a reader does not take. So a window that grew while the reader
-// was fast shrinks to the configured size once the reader is slow.
+// was fast shrinks again once the reader is slow.
 func TestWindowsOfSlowReadersShrink(t *testing.T) {
 	for name, begin := range far(t) {
 		t.Run(name, func(t *testing.T) {
@@ -181,7 +181,7 @@ func TestWindowsOfSlowReadersShrink(t *testing.T) {
 			if waiting > 256<<10 || hs.window > 256<<10 {
 				t.Errorf("%d bytes are kept for a slow reader, with a window of %d", waiting, hs.window)
 			}
-			if left := s.shared.Windows.Left(); left != roomLeft {
+			if left := s.shared.Windows.Left(); int(roomLeft-left) != hs.window-hs.c.config.StreamWindow {
 				t.Errorf("%d bytes are still reserved", roomLeft-left)
 			}
 		})
@@ -198,13 +198,14 @@ func TestWindowsStayWithinTheNodesMemory(t *testing.T) {
 			s.h.onData = func(hs *Stream, b []byte, _ bool) { hs.Consume(len(b)) }
 			start(1, 20_000_000)
 			start(3, 20_000_000)
+			configured := s.windows[3]
 			for range 30 {
 				s.round()
 				if left := s.shared.Windows.Left(); left < 0 {
 					t.Fatalf("%d bytes too many are reserved", -left)
 				}
 			}
-			if n := 40_000_000 - s.left[1] - s.left[3]; n < 30*512<<10 {
+			if n := 40_000_000 - s.left[1] - s.left[3]; n < 30*2*configured {
 				t.Errorf("%d bytes came in 30 round trips: less than without growth", n)
 			}
 		})

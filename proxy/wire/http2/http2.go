@@ -7,8 +7,8 @@
 // on the loop's goroutine, since nothing in it is safe for concurrent use.
 //
 // Memory is limited by flow control. Received data is passed on at once, and the peer
-// may send more only after [Stream.Consume]. Data to send is accepted only as far as the
-// windows and the system accept it; the caller keeps the rest until Writable is called.
+// may send more on that stream only after [Stream.Consume]. Data to send is accepted only as
+// far as the windows and the system accept it; the caller keeps the rest until Writable is called.
 // The frames that the package queues in reply to a peer that does not read them
 // (acknowledgements, resets) are also limited, and so is all useless work that a peer
 // can cause: see flood.go.
@@ -46,10 +46,10 @@ type Config struct {
 	// MaxStreams is how many requests may be open at the same time, at least 1. A server
 	// enforces it; a client obeys both this limit and that of the server.
 	MaxStreams int
-	// StreamWindow and ConnWindow are the numbers of bytes that a peer may send before
-	// Consume is called, on one stream and on all streams together. They must be from
-	// 65,535, the protocol's default, to 2^30. They grow on paths with a higher
-	// capacity, see Shared.Windows.
+	// StreamWindow is the number of bytes that a peer may send on a stream before Consume is
+	// called. It grows for a fast reader, see Shared.Windows. ConnWindow limits only the bytes on
+	// their way: they are returned when they arrive, so streams that wait never block the others
+	// (RFC 9113 section 5.2.2). Both must be from 65,535, the protocol's default, to 2^30.
 	StreamWindow, ConnWindow int
 	// Strikes is how many connections of the same client were closed recently because it reset too many
 	// streams, or provoked resets. Each strike halves this connection's allowance, so that a client gains
@@ -57,17 +57,18 @@ type Config struct {
 	Strikes int
 }
 
+// connWindow is enough for 900 Mbit/s at 150 ms.
+const connWindow = 32 << 20
+
 // ServerConfig returns the settings for connections from clients, with a listener's limits.
+// A client can fill the windows of all its streams, so they start small: 8 MiB together.
 func ServerConfig(limits http1.Limits) Config {
-	return Config{Limits: limits, MaxStreams: 128, StreamWindow: 256 << 10, ConnWindow: 1 << 20}
+	return Config{Limits: limits, MaxStreams: 128, StreamWindow: 64 << 10, ConnWindow: connWindow}
 }
 
-// ClientConfig returns the default for connections to servers, each of which serves many
-// clients. The connection's window is as large as the windows of all streams together.
-// Otherwise, clients that do not read could block the responses of others.
+// ClientConfig returns the default for connections to servers, each of which serves many clients.
 func ClientConfig() Config {
-	const streams, window = 128, 256 << 10
-	return Config{Limits: http1.ResponseLimits(), MaxStreams: streams, StreamWindow: window, ConnWindow: streams * window}
+	return Config{Limits: http1.ResponseLimits(), MaxStreams: 128, StreamWindow: briskWindow, ConnWindow: connWindow}
 }
 
 // Handler receives the events that client and server connections have in common. Slices
@@ -170,7 +171,7 @@ type Response struct {
 // Shared has the buffers that the connections of one loop share. They are needed only
 // during a call, so an idle connection uses little memory.
 type Shared struct {
-	// Windows limits the growth of the connections' windows. Several loops may share it.
+	// Windows limits the growth of the streams' windows. Several loops may share it.
 	// If it is nil, windows keep their configured size. Set it before the first
 	// connection.
 	Windows *Windows

@@ -172,10 +172,7 @@ func (c *conn) dataFrame(f *frame, p []byte) *Error {
 			return ErrPadding
 		}
 	}
-	if f.length > c.recvWindow {
-		return ErrConnWindow
-	}
-	c.recvWindow -= f.length
+	c.arrived(f.length)
 	d := payload{active: f.length > len(p), left: f.length - len(p) - pad, pad: pad, end: f.has(flagEndStream)}
 	s := c.streams.find(f.stream)
 	switch {
@@ -190,9 +187,6 @@ func (c *conn) dataFrame(f *frame, p []byte) *Error {
 		}
 	}
 	if s == nil {
-		// Return the bytes to the connection's window even if the data is
-		// dropped; otherwise the window would stay smaller.
-		c.giveBack(f.length)
 		c.data = d
 		return nil
 	}

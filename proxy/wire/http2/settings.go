@@ -26,7 +26,6 @@ func (c *conn) start() {
 	putFrame(b[start:], len(b)-start-headerLength, frameSettings, 0, 0)
 	if more := c.config.ConnWindow - defaultWindow; more > 0 {
 		b = appendWindowUpdate(b, 0, more)
-		c.recvWindow += more
 	}
 	c.queue(b)
 }

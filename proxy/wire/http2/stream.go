@@ -14,11 +14,12 @@ type Stream struct {
 
 	c           *conn
 	id          uint32
+	advanced    int32         // the part of credit that was returned already
 	sendWindow  int           // negative if the peer has reduced it (RFC 9113 section 6.9.2)
 	window      int           // number of bytes that the peer may send before Consume is called
 	recvWindow  int           // remaining part of window
 	unconsumed  int           // bytes received, but not consumed
-	credit      int           // bytes consumed, but not yet returned by WINDOW_UPDATE
+	credit      int           // bytes consumed since the last regular WINDOW_UPDATE
 	updated     time.Duration // time of the last WINDOW_UPDATE, or of the first data
 	left        int64         // remaining bytes of the body according to Content-Length; -1: unknown
 	closed      bool
@@ -49,7 +50,7 @@ func (s *Stream) Reset(code Code) {
 	c.queueReset(s.id, code)
 	// The peer may use both windows until it gets the reset.
 	if !s.remoteEnded {
-		c.late = min(c.late+s.recvWindow, c.recvWindow)
+		c.late = min(c.late+s.recvWindow, c.config.ConnWindow)
 	}
 	c.remove(s)
 }
@@ -94,17 +95,14 @@ func (c *conn) open(id uint32) *Stream {
 	return s
 }
 
-// remove removes a stream that has ended. Its unconsumed bytes are returned to
-// the connection's window.
+// remove removes a stream that has ended.
 func (c *conn) remove(s *Stream) {
 	s.closed = true
 	c.streams.remove(s)
 	if s.queued {
 		c.waiting.unqueue(s)
 	}
-	c.growth.surplus += s.window - c.config.StreamWindow
-	c.giveBack(s.unconsumed)
-	s.unconsumed = 0
+	s.releaseGrowth()
 }
 
 // settle removes the stream if both sides have ended it.
