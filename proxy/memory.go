@@ -6,11 +6,8 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/quic-go/quic-go"
-
 	"github.com/pharos-lb/pharos/proxy/budget"
 	"github.com/pharos-lb/pharos/proxy/loop"
-	"github.com/pharos-lb/pharos/proxy/quicnet/admit"
 	"github.com/pharos-lb/pharos/proxy/step/cache"
 	"github.com/pharos-lb/pharos/proxy/step/waf"
 )
@@ -110,8 +107,8 @@ func (f *forwarders) clientBytes() int64 {
 
 // heldByQUIC estimates the buffers that quic-go has for a client. Like the kernel's for TCP, they are hidden from its session.
 func heldByQUIC(client loop.Conn) int {
-	if c, ok := client.(interface{ QUIC() *quic.Conn }); ok { // It is wrapped after a migration.
-		return admit.Held(c.QUIC())
+	if c, ok := client.(interface{ HeldByQUIC() int }); ok { // It is wrapped after a migration.
+		return c.HeldByQUIC()
 	}
 	return 0
 }

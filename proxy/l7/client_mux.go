@@ -177,7 +177,7 @@ func (m *muxSession) Writable(hs *http2.Stream) {
 // beginHTTP3 makes the session serve a QUIC connection.
 func (s *session) beginHTTP3(c *h3.Conn) {
 	s.m = &muxSession{w: s.w, s: s, wire: c, protocol: http3Name}
-	c.Serve(&quicSession{s.m, c, s.peer()}, s.w.floods.Count(s.peer().Addr(), s.w.loop.Now()))
+	c.Serve(&quicSession{s.m, c, s.peer()}, s.w.floods.Count(s.peer().Addr(), s.w.loop.Now()), s.w.windows)
 }
 
 // overQUIC reports whether the client speaks HTTP/3. Such a connection closes itself once its responses have arrived.

@@ -75,7 +75,7 @@ func New(log *slog.Logger, o Options) (*Server, error) {
 	return s, nil
 }
 
-// newWindows returns the memory from which all HTTP/2 windows grow. It is used only where peers send faster than the data is read.
+// newWindows returns the memory from which the windows of HTTP/2 and HTTP/3 grow.
 func newWindows() *http2.Windows {
 	share := budget.Memory.Share(budget.Windows)
 	return http2.NewWindows(share).Asking(func(total int64) bool { return budget.Memory.Allows(budget.Windows, total) })
@@ -174,9 +174,6 @@ func (s *Server) RefusedQUIC(l *listener.Listener, peer netip.AddrPort, why acce
 
 // Opening counts the QUIC handshakes in progress. They are a part of Handshaking.
 func (s *Server) Opening() *atomic.Int64 { return &s.opening }
-
-// Windows is the memory from which the receive windows of HTTP/2 and HTTP/3 grow.
-func (s *Server) Windows() *http2.Windows { return s.windows }
 
 // Open is the number of client connections.
 func (s *Server) Open() int { return int(s.open.Load()) }

@@ -58,6 +58,7 @@ type Conn struct {
 	streams map[*Stream]struct{} // those that are still read or written
 	next    quic.StreamID        // the ID after the highest one that is served
 	budgets http2.Budgets
+	growth  growth
 	leaving departure
 	ended   bool // no stream is served any more
 }
@@ -77,8 +78,9 @@ func Adopt(l loop.Loop, shared *Shared, q *quic.Conn, at *frontend.Frontend, acc
 	context.AfterFunc(q.Context(), func() { l.Post(c.lost) })
 }
 
-// Serve begins to accept requests. strikes is as in [http2.Config].
-func (c *Conn) Serve(h Handler, strikes int) {
+// Serve begins to accept requests. strikes is as in [http2.Config]. The streams' windows grow from windows.
+func (c *Conn) Serve(h Handler, strikes int, windows *http2.Windows) {
+	c.growth.node = windows
 	c.handler, c.budgets = h, http2.NewBudgets(strikes)
 	control, err := c.quic.OpenUniStream()
 	if err != nil { // RFC 9114 section 6.2 requires the client to allow it.
@@ -198,8 +200,13 @@ func addressOf(a net.Addr) netip.AddrPort {
 	return netip.AddrPortFrom(p.Addr().Unmap(), p.Port())
 }
 
-// QUIC returns the underlying connection, for the memory budget.
-func (c *Conn) QUIC() *quic.Conn { return c.quic }
+// HeldByQUIC estimates the bytes that quic-go buffers, which it does not tell. Received data can fill the streams'
+// windows, and unacknowledged data the congestion window, which is at most 10,000 packets.
+func (c *Conn) HeldByQUIC() int {
+	stats := c.quic.ConnectionStats()
+	windows := (len(c.streams)+mostUnidirectional)*leastWindow + c.growth.taken()
+	return min(int(stats.BytesReceived), windows) + int(min(stats.BytesSent, stats.CongestionWindow))
+}
 
 // ConnectionState returns the results of the TLS handshake.
 func (c *Conn) ConnectionState() tls.ConnectionState { return c.state }

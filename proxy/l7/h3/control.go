@@ -24,8 +24,9 @@ func (c *Conn) acceptUnidirectional() {
 
 // readUnidirectional waits for the loop after each read, so that a client cannot fill the loop's queue.
 func (c *Conn) readUnidirectional(s *quic.ReceiveStream, u *http3.Unidirectional) {
+	w := newWindow(c.quic, nil)
 	for buf, more := make([]byte, 128), true; more; {
-		n, err := s.Read(buf)
+		n, err := w.read(s, buf)
 		more = false
 		loop.Call(c.loop, func() {
 			frames, code := u.Feed(buf[:n], err != nil)

@@ -34,7 +34,7 @@ func (c *Conn) acceptRequests() {
 		q.SetReceiveFinalSizeCallback(ended)
 		if known := size.Load(); known > 0 {
 			_ = q.SetReadDeadline(time.Now().Add(time.Millisecond)) // An earlier packet may be lost.
-			s.read(int(min(known, readSize)))
+			s.readArrived(int(min(known, readSize)))
 			if errors.Is(s.reader.err, os.ErrDeadlineExceeded) {
 				s.reader.err = nil
 			}
@@ -49,7 +49,8 @@ func (c *Conn) acceptRequests() {
 	}
 }
 
-func (s *Stream) read(size int) {
+// readArrived reads from a stream whose end has arrived, so that its window no longer grows.
+func (s *Stream) readArrived(size int) {
 	r := &s.reader
 	r.buffer = borrow(size)
 	r.n, r.err = s.quic.Read((*r.buffer)[:size])
@@ -58,9 +59,11 @@ func (s *Stream) read(size int) {
 // readOn reads whenever the loop asks for it.
 func (s *Stream) readOn() {
 	var first [1]byte
+	r, w := &s.reader, newWindow(s.conn.quic, &s.conn.growth)
+	defer w.release()
 	for gone := s.conn.quic.Context().Done(); ; {
 		select {
-		case more := <-s.reader.more:
+		case more := <-r.more:
 			if !more {
 				return
 			}
@@ -69,8 +72,9 @@ func (s *Stream) readOn() {
 		}
 		_ = s.quic.SetReadDeadline(time.Time{})
 		_, _ = s.quic.Peek(first[:]) // A silent stream holds no buffer. Read has the same error.
-		s.read(readSize)
-		last := s.reader.err != nil
+		r.buffer = borrow(readSize)
+		r.n, r.err = w.read(s.quic, (*r.buffer)[:readSize])
+		last := r.err != nil
 		if !s.conn.loop.Post(s.received) || last {
 			return
 		}

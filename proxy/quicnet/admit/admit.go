@@ -21,7 +21,6 @@ import (
 	"github.com/pharos-lb/pharos/proxy/listener"
 	"github.com/pharos-lb/pharos/proxy/loop/clock"
 	"github.com/pharos-lb/pharos/proxy/loop/cores"
-	"github.com/pharos-lb/pharos/proxy/wire/http2"
 )
 
 // Engine serves the connections. Its methods are called on any goroutine.
@@ -32,8 +31,6 @@ type Engine interface {
 	RefusedQUIC(*listener.Listener, netip.AddrPort, accept.Refusal)
 	// Opening counts the handshakes in progress, so that drains wait for them.
 	Opening() *atomic.Int64
-	// Windows is the memory from which receive windows grow.
-	Windows() *http2.Windows
 }
 
 // Port is the address at which a transport listens.
@@ -148,7 +145,6 @@ func (d *door) begin(ctx context.Context, info *quic.ClientInfo) (context.Contex
 	}
 	context.AfterFunc(ctx, func() {
 		c.endHandshake(func() { c.failed(context.Cause(ctx)) })
-		c.returnWindow()
 		release()
 	})
 	return context.WithValue(ctx, clientKey{}, c), nil

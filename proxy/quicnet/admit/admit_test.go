@@ -7,7 +7,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"io"
 	"log/slog"
 	"maps"
 	"net"
@@ -25,7 +24,6 @@ import (
 	"github.com/pharos-lb/pharos/proxy/l7/accept"
 	"github.com/pharos-lb/pharos/proxy/limit/sources"
 	"github.com/pharos-lb/pharos/proxy/listener"
-	"github.com/pharos-lb/pharos/proxy/wire/http2"
 )
 
 // rig is a port in a simulated network. It is also the engine and the router.
@@ -37,7 +35,6 @@ type rig struct {
 	adopted   chan *quic.Conn
 	opening   atomic.Int64
 	holds     atomic.Int64
-	windows   *http2.Windows
 	noRoom    atomic.Bool
 	hellos    atomic.Int64 // the ClientHellos for which a certificate was chosen
 	lastPort  int
@@ -52,15 +49,14 @@ type rig struct {
 var serverAddress = &net.UDPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 443}
 
 const (
-	latency    = 10 * time.Millisecond
-	windowsAll = 3 << 20
+	latency = 10 * time.Millisecond
 )
 
 // simulate runs a test, and checks that all places and all memory are returned afterwards.
 func simulate(t *testing.T, test func(*testing.T, *rig)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, adopted: make(chan *quic.Conn, 1000), windows: http2.NewWindows(windowsAll), deaf: map[string]bool{}, from: map[string]int{}, to: map[string]int{}}
+		r := &rig{t: t, adopted: make(chan *quic.Conn, 1000), deaf: map[string]bool{}, from: map[string]int{}, to: map[string]int{}}
 		public, key, _ := ed25519.GenerateKey(nil)
 		template := &x509.Certificate{NotAfter: time.Now().Add(time.Hour), SubjectKeyId: make([]byte, 6000)} // a long chain, to tempt amplification
 		der, err := x509.CreateCertificate(rand.Reader, template, template, public, key)
@@ -86,8 +82,8 @@ func simulate(t *testing.T, test func(*testing.T, *rig)) {
 			synctest.Wait()
 			r.admission.mu.Lock()
 			defer r.admission.mu.Unlock()
-			if p := r.admission.places; p.unproved+p.proved+len(p.byClient) != 0 || r.opening.Load() != 0 || r.holds.Load() != 0 || r.windows.Left() != windowsAll {
-				t.Errorf("left: the places %+v, %d handshakes, %d holds, %d bytes of windows", p, r.opening.Load(), r.holds.Load(), windowsAll-r.windows.Left())
+			if p := r.admission.places; p.unproved+p.proved+len(p.byClient) != 0 || r.opening.Load() != 0 || r.holds.Load() != 0 {
+				t.Errorf("left: the places %+v, %d handshakes, %d holds", p, r.opening.Load(), r.holds.Load())
 			}
 		})
 		test(t, r)
@@ -96,7 +92,6 @@ func simulate(t *testing.T, test func(*testing.T, *rig)) {
 
 func (r *rig) AdoptQUIC(_ *listener.Listener, c *quic.Conn) { r.adopted <- c }
 func (r *rig) Opening() *atomic.Int64                       { return &r.opening }
-func (r *rig) Windows() *http2.Windows                      { return r.windows }
 func (r *rig) Owner() *listener.Listener                    { return r.listener }
 func (r *rig) Connected(*quic.Conn)                         {}
 
@@ -355,26 +350,6 @@ func TestASilentRequestOutlivesTheClientsIdleTimeoutButADeadClientDoesNot(t *tes
 		time.Sleep(keepAlive + deadAfter)
 		if server.Context().Err() == nil {
 			t.Error("the connection of a dead client stays")
-		}
-	})
-}
-
-func TestWindowsGrowWithinTheBudget(t *testing.T) {
-	simulate(t, func(t *testing.T, r *rig) {
-		client, server := r.connect("203.0.113.1")
-		idle := Held(server)
-		go func() {
-			s, _ := client.OpenStream()
-			_, _ = s.Write(make([]byte, 24<<20))
-			_ = s.Close()
-		}()
-		s, err := server.AcceptStream(t.Context())
-		if err == nil {
-			_, err = io.Copy(io.Discard, s)
-		}
-		grown := windowsAll - int(r.windows.Left())
-		if held := Held(server); err != nil || grown <= 0 || grown > windowsAll || idle > 16<<10 || held < connectionWindow+grown {
-			t.Errorf("the window grew by %d bytes, and the estimate from %d to %d: %v", grown, idle, held, err)
 		}
 	})
 }

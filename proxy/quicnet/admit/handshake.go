@@ -96,10 +96,6 @@ type client struct {
 	proved    bool // before the handshake, by a token
 	began     time.Time
 	handshake sync.Once
-
-	mu     sync.Mutex
-	grown  int  // the bytes by which the receive window exceeds connectionWindow
-	closed bool // grown was returned to the budget
 }
 
 type clientKey struct{}
