@@ -23,7 +23,7 @@ import (
 
 // chromium starts a browser that can reach nothing but some addresses on loopback, each by the name
 // given for it.
-func chromium(t *testing.T, config Config, addresses map[string]string) context.Context {
+func chromium(t *testing.T, config Config, addresses map[string]string, more ...chromedp.ExecAllocatorOption) context.Context {
 	t.Helper()
 	block, _ := pem.Decode(config.Certificates[0].Chain)
 	certificate, err := x509.ParseCertificate(block.Bytes)
@@ -31,7 +31,7 @@ func chromium(t *testing.T, config Config, addresses map[string]string) context.
 		t.Fatal(err)
 	}
 	// The limit is for the start of the browser and all of its pages together, on a machine that may be busy.
-	return browser.Start(t, certificate.RawSubjectPublicKeyInfo, addresses, 12*patience)
+	return browser.Start(t, certificate.RawSubjectPublicKeyInfo, addresses, 12*patience, more...)
 }
 
 // surfer is a user with a tab and cookies of its own.

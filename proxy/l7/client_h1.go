@@ -128,7 +128,7 @@ const maxBlanks = 100
 const (
 	// lingerTime is how long the proxy keeps reading from a client after the last response, so that it is not lost.
 	lingerTime = 2 * time.Second
-	// maxLinger limits how many bytes of input are dropped while lingering.
+	// maxLinger limits how many bytes of input are dropped while lingering, apart from the request's body.
 	maxLinger = 1 << 20
 	// floodLinger is the same for a client that is sent away for a flood, and will not stop by itself.
 	floodLinger = 64 << 10
@@ -146,6 +146,11 @@ func (s *session) Data(b []byte) {
 	s.active = s.w.loop.Now()
 	switch s.phase {
 	case lingering:
+		if s.stillUploads() {
+			s.x.body.Skip(int(min(int64(len(b)), s.x.body.Left())))
+			s.armLinger()
+			return
+		}
 		if s.lingered += int32(len(b)); s.lingered > maxLinger {
 			s.conn.Close() // The response may still be on its way.
 			s.leave()
@@ -470,7 +475,22 @@ func (s *session) linger() {
 	s.in = nil
 	s.conn.CloseWrite()
 	s.conn.Resume()
-	s.w.loop.Arm(&s.timer, lingerTime)
+	s.armLinger()
+}
+
+// stillUploads reports whether a lingering client has yet to send a part of a body of known length, which is dropped
+// without a limit. Chromium reads a response only after its upload. A reset makes it fail, or send the request again.
+func (s *session) stillUploads() bool {
+	x := s.x
+	return x.request.withBody && !x.request.chunked && !x.body.Done() && x.answer.status != 408
+}
+
+func (s *session) armLinger() {
+	wait := lingerTime
+	if s.stillUploads() {
+		wait = s.l.Frontend().HTTP.Exchange
+	}
+	s.w.loop.Arm(&s.timer, wait)
 }
 
 // next waits for the next request, which may have come already.

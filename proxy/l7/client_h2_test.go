@@ -317,3 +317,28 @@ func TestADownloadDoesNotPutOffTheTimeoutOfAnotherStream(t *testing.T) {
 		})
 	}
 }
+
+// A client that waits for flow control credit sends nothing more, so no later event flushes what it must be told.
+func TestAnEarlyResponseEndsAStalledUpload(t *testing.T) {
+	for window, want := range map[uint32]string{1000: "HEADERS, DATA, RST_STREAM NO_ERROR", 0: "HEADERS, WINDOW_UPDATE"} {
+		r := newRig()
+		c := newPeer2(r.client())
+		c.Write(c.start(http2.Setting{ID: http2.SettingInitialWindowSize, Val: window}))
+		_ = c.fr.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: c.block(), EndHeaders: true})
+		c.Write(c.take())
+		r.loop.Run()
+		r.server(t, 0).Limit(1)
+		for range 4 {
+			_ = c.fr.WriteData(1, false, make([]byte, 16<<10))
+		}
+		c.Write(c.take())
+		r.loop.Run()
+		c.seen()
+		r.server(t, 0).Write("HTTP/1.1 403 Forbidden\r\nContent-Length: 2\r\n\r\nno")
+		r.loop.Run()
+		if got := strings.Join(c.seen(), ", "); got != want {
+			t.Errorf("with a window of %d for the response, the client got %q, want %q", window, got, want)
+		}
+		r.settled(t)
+	}
+}

@@ -266,9 +266,7 @@ func (t *stream) reply(a *step.Answer) {
 	if len(body) > 0 {
 		t.push(body, true)
 	}
-	w := t.m.w
 	t.done()
-	w.flushStreams()
 }
 
 // cut implements downstream.
@@ -290,14 +288,22 @@ func (t *stream) cut(why *step.Reason) {
 
 // done implements downstream.
 func (t *stream) done() {
+	w := t.m.w
 	if len(t.rest) > 0 || !t.ended {
-		// The response is complete, but the client has not got all of it, and may never grant more flow
-		// control credit.
-		t.after = true
-		t.x.watchdog.arm(t.x.frontend.HTTP.Exchange)
-		return
+		t.awaitClient()
+	} else {
+		t.leave()
 	}
-	t.leave()
+	w.flushStreams() // A client that waits for credit sends nothing that would cause another flush.
+}
+
+// awaitClient keeps a stream whose response is complete, but not sent. The client may never grant more flow control
+// credit. A browser does so only after its upload has ended, so the rest of the request is dropped as it comes.
+func (t *stream) awaitClient() {
+	t.after = true
+	t.x.watchdog.arm(t.x.frontend.HTTP.Exchange)
+	t.hs.Consume(t.credit)
+	t.credit, t.ahead = 0, nil
 }
 
 // expired is called when the client has not taken the rest of the response in time, and

@@ -156,3 +156,25 @@ func TestLargeUploadsShareBuffersButNotContent(t *testing.T) {
 		}
 	}
 }
+
+// A browser sends all of its body before it reads, and loses the response if the connection is reset.
+func TestTheRestOfABodyIsDroppedAfterAnEarlyResponse(t *testing.T) {
+	r := newRig()
+	c := r.client()
+	piece := strings.Repeat("x", maxLinger)
+	c.Write(fmt.Sprintf("POST / HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s", 4*len(piece), piece))
+	r.loop.Run()
+	r.server(t, 0).Write(okResponse)
+	for range 3 {
+		r.loop.Advance(2 * lingerTime)
+		if len(r.w.sessions) != 1 {
+			t.Fatal("the connection was closed during the upload")
+		}
+		c.Write(piece)
+	}
+	r.loop.Advance(2 * lingerTime)
+	if got := c.Read(); !strings.HasSuffix(got, "ok") || len(r.w.sessions) != 0 {
+		t.Errorf("the client got %q, and %d connections are left", got, len(r.w.sessions))
+	}
+	r.settled(t)
+}

@@ -21,7 +21,7 @@ const program = "chromium-headless-shell" // also the name of its Debian package
 // Unlike a browser that ignores all errors of certificates, it keeps its cache. It ends with the test, or after the limit.
 //
 // Without the program, the test is skipped, but in CI it fails.
-func Start(t testing.TB, publicKey []byte, hosts map[string]string, limit time.Duration) context.Context {
+func Start(t testing.TB, publicKey []byte, hosts map[string]string, limit time.Duration, more ...chromedp.ExecAllocatorOption) context.Context {
 	t.Helper()
 	options := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]),
 		chromedp.ExecPath(find(t)),
@@ -31,6 +31,7 @@ func Start(t testing.TB, publicKey []byte, hosts map[string]string, limit time.D
 		chromedp.Flag("no-proxy-server", true),
 		chromedp.WSURLReadTimeout(limit),
 	)
+	options = append(options, more...)
 	if os.Getuid() == 0 {
 		options = append(options, chromedp.NoSandbox) // it does not work for root, and only our own pages are loaded
 	}

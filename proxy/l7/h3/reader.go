@@ -102,6 +102,9 @@ func (s *Stream) received() {
 	case buffer != nil:
 		s.parse((*buffer)[:n], err == io.EOF)
 	}
+	if s.in.discards {
+		s.discarded(err)
+	}
 	if s.in.phase == awaitHead && !s.in.ended && !s.timer.Armed() {
 		s.timer.Fire = func() { s.refuse(errLate) }
 		s.conn.loop.Arm(&s.timer, s.conn.handler.Settings().Header)
@@ -112,15 +115,37 @@ func (s *Stream) received() {
 // Consume says that the receiver has passed on n bytes. The stream is read again when that holds for all.
 func (s *Stream) Consume(n int) {
 	in := &s.in
-	if in.owed -= n; !in.asked && !in.parsing && !in.ended && in.owed <= 0 {
+	if in.owed -= n; !in.asked && !in.parsing && (in.discards || !in.ended && in.owed <= 0) {
 		in.asked = true
 		s.reader.more <- true
 	}
 }
 
+// discard drops the rest of a request whose response is complete. Detach must follow, which limits the time for that.
+//
+// RFC 9114 section 4.1 suggests STOP_SENDING instead. But Chromium misses that frame while one of its writes waits, and
+// shows a response only after its last write. Its page would hang, and then send the request again.
+func (s *Stream) discard() {
+	if in := &s.in; !in.ended {
+		in.ended, in.discards, in.section = true, true, nil
+		s.Consume(0)
+	}
+}
+
+// discarded is called after each read of such a request. A body without a length may never end, so it gains no time.
+func (s *Stream) discarded(err error) {
+	switch {
+	case err != nil:
+		s.endInput()
+		s.leave()
+	case s.in.left > 0 && s.out.closed:
+		s.Detach()
+	}
+}
+
 // endInput ends the request's direction.
 func (s *Stream) endInput() {
-	s.in.ended, s.in.section = true, nil
+	s.in.ended, s.in.discards, s.in.section = true, false, nil
 	if s.reader.more != nil {
 		close(s.reader.more)
 	}

@@ -17,16 +17,17 @@ const (
 
 // incoming is the state of a request.
 type incoming struct {
-	parser  http3.Parser
-	phase   phase
-	section []byte // a HEADERS frame that is incomplete, or waits for what follows
-	waits   bool   // section is a complete head
-	left    int64  // the bytes of the body that Content-Length promises; negative: unknown
-	last    []byte // The body's last byte waits for the end of the stream, so that no server gets all of an invalid request.
-	owed    int    // the bytes that the receiver has not consumed
-	asked   bool   // a read is under way
-	parsing bool
-	ended   bool
+	parser   http3.Parser
+	phase    phase
+	section  []byte // a HEADERS frame that is incomplete, or waits for what follows
+	waits    bool   // section is a complete head
+	left     int64  // the bytes of the body that Content-Length promises; negative: unknown
+	last     []byte // The body's last byte waits for the end of the stream, so that no server gets all of an invalid request.
+	owed     int    // the bytes that the receiver has not consumed
+	asked    bool   // a read is under way
+	parsing  bool
+	ended    bool // nothing more is parsed
+	discards bool // ended is set, but the stream is still read: see discard
 }
 
 // Unlike in HTTP/2, all streams can have an incomplete head at once. Those above usualSection share maxSections.
@@ -213,7 +214,10 @@ func (s *Stream) refuse(err *http2.Error) {
 	if begun || err.Status == 0 {
 		s.abort(http3.MessageError)
 	} else {
-		s.stopReading(http3.NoError)
+		if err == errLate {
+			s.stopReading(http3.NoError)
+		}
+		s.discard()
 		s.WriteHeaders(err.Status, []http1.Field{{Name: []byte("content-length"), Value: []byte("0")}}, true)
 		s.Detach()
 	}

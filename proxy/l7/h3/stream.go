@@ -67,10 +67,19 @@ func (s *Stream) watch() {
 
 // Detach ends the calls of the receiver. What is queued is still sent, unless the client stops taking it.
 func (s *Stream) Detach() {
-	if s.receiver = nil; !s.out.closed {
-		s.timer.Fire = func() { s.cancel(http3.RequestCancelled) }
+	if s.receiver = nil; !s.out.closed || s.in.discards {
+		s.timer.Fire = s.expired
 		s.conn.loop.Arm(&s.timer, s.conn.handler.Settings().Exchange)
 	}
+}
+
+// expired ends a detached stream whose client has made no progress.
+func (s *Stream) expired() {
+	if s.out.closed {
+		s.stopReading(http3.NoError)
+		return
+	}
+	s.cancel(http3.RequestCancelled)
 }
 
 // stopped is called when the client no longer wants the response.
@@ -98,11 +107,11 @@ func (s *Stream) abort(code http3.Code) {
 	}
 }
 
-// Reset ends the stream without a call of the receiver. With NoError, only the rest of the request is refused.
+// Reset ends the stream without a call of the receiver. With NoError, only the rest of the request is dropped.
 func (s *Stream) Reset(code http2.Code) {
 	switch code {
 	case http2.NoError:
-		s.stopReading(http3.NoError)
+		s.discard()
 	case http2.Cancel:
 		s.cancel(http3.RequestCancelled)
 	default:
@@ -121,7 +130,7 @@ func (s *Stream) cancel(code http3.Code) {
 }
 
 func (s *Stream) stopReading(code http3.Code) {
-	if !s.in.ended {
+	if !s.in.ended || s.in.discards {
 		if s.endInput(); !s.conn.ended {
 			s.quic.CancelRead(quic.StreamErrorCode(code))
 		}
@@ -131,7 +140,7 @@ func (s *Stream) stopReading(code http3.Code) {
 
 // leave removes a stream from its connection once both directions have ended.
 func (s *Stream) leave() {
-	if s.in.ended && s.out.closed {
+	if s.in.ended && !s.in.discards && s.out.closed {
 		delete(s.conn.streams, s)
 		s.conn.loop.Disarm(&s.timer)
 	}
