@@ -21,6 +21,8 @@ type Note struct {
 	Size int `json:"size,omitempty"`
 	// Fine says that the record gets a fine patch: see diff.NewFinePatch. All members must be able to read that.
 	Fine bool `json:"fine,omitempty"`
+	// Merge has the earlier records that become one, before Keep applies. All members must be able to read that.
+	Merge []Merge `json:"merge,omitempty"`
 }
 
 // Record is one change of the configuration, or of what operators have set for servers.
@@ -37,6 +39,8 @@ type Record struct {
 	// did not change.
 	Undo    *diff.Patch     `json:"undo,omitempty"`
 	Servers *OperateServers `json:"servers,omitempty"`
+	// Merged, if not nil, says that the record stands for several changes. Then it has no caller and no owner.
+	Merged *Merged `json:"merged,omitempty"`
 }
 
 // record adds a change to the history of next, the state after the change. Once there is a history,
@@ -63,6 +67,7 @@ func (s State) record(next State, c Command, at time.Time) State {
 	keep := len(s.History) + 1
 	if n := c.Note; n != nil {
 		r.From, r.Comment, r.Owner, r.Size, keep = n.From, n.Comment, n.Owner, n.Size, n.Keep
+		s.History = withMerges(s.History, n.Merge)
 	}
 	all := append(s.History[:len(s.History):len(s.History)], r)
 	next.History = all[len(all)-min(max(keep, 0), len(all)):]
@@ -85,9 +90,7 @@ func copyOf[T any](p *T) *T {
 func (s State) Oldest() uint64 {
 	version := s.Snapshot.Version
 	for i := len(s.History) - 1; i >= 0 && s.History[i].Version == version; i-- {
-		if s.History[i].Undo != nil {
-			version--
-		}
+		version -= s.History[i].Versions()
 	}
 	return version
 }
@@ -100,16 +103,21 @@ func (s State) Config(version uint64) (config.Snapshot, error) {
 	case version < oldest || version > s.Snapshot.Version:
 		return config.Snapshot{}, fmt.Errorf("there is no version %d: the history has the versions %d to %d", version, oldest, s.Snapshot.Version)
 	}
+	var undos []diff.Patch
+	now := s.Snapshot.Version
+	for i := len(s.History) - 1; now > version; i-- {
+		if r := s.History[i]; r.Undo != nil {
+			undos = append(undos, *r.Undo)
+			now -= r.Versions()
+		}
+	}
+	if now < version {
+		return config.Snapshot{}, fmt.Errorf("version %d is no longer in the history, to make room for the versions of other owners: "+
+			`"pharos history" lists those that are`, version)
+	}
 	rewind := diff.NewRewind(s.Snapshot.Config)
-	for i, now := len(s.History)-1, s.Snapshot.Version; now > version; i-- {
-		undo := s.History[i].Undo
-		if undo == nil {
-			continue
-		}
-		if _, _, err := rewind.Back(*undo); err != nil {
-			return config.Snapshot{}, fmt.Errorf("make version %d from the history: %w", version, err)
-		}
-		now--
+	if err := rewind.Skip(undos); err != nil {
+		return config.Snapshot{}, fmt.Errorf("make version %d from the history: %w", version, err)
 	}
 	return config.Snapshot{Version: version, Config: rewind.Config()}, nil
 }

@@ -28,6 +28,11 @@ func (s *Service) Get(ctx context.Context, request *pharosv1.GetRequest) (*pharo
 		if snapshot, err = history.ConfigOf(history.Of(state, owner), request.GetVersion()); err != nil {
 			return nil, err
 		}
+		if owner == config.Platform && request.GetAllOwners() { // The parts of all owners must be right.
+			if snapshot, err = s.Cluster.State().Config(request.GetVersion()); err != nil {
+				return nil, status.Error(codes.NotFound, err.Error())
+			}
+		}
 	}
 	snapshot = s.Written(state, snapshot)
 	if owner != config.Platform || !request.GetAllOwners() {
@@ -63,7 +68,7 @@ func (s *Service) History(_ context.Context, request *pharosv1.HistoryRequest) (
 		return nil, err
 	}
 	state := s.Cluster.State()
-	response := history.Page(history.Of(state, request.GetOwner()), request)
+	response := history.Page(history.Of(state, request.GetOwner()).State, request)
 	if request.Version == nil && request.GetOwner() == config.Platform {
 		response.Drains = history.DrainsOfPage(s.Auditor.Drains(), state.History, request, response)
 	}

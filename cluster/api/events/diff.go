@@ -101,7 +101,7 @@ func (s *Service) between(before, now observation) []*pharosv1.Event {
 func committedSince(state fsm.State, revision, version uint64) []*pharosv1.Event {
 	var events []*pharosv1.Event
 	for _, r := range state.History {
-		if r.Revision <= revision {
+		if r.Revision <= revision || r.Merged != nil {
 			continue
 		}
 		e := &pharosv1.Event{Time: timestamppb.New(r.At), Kind: eventConfig, Version: r.Version, Revision: r.Revision, By: r.By, Comment: r.Comment, Owner: r.Owner}

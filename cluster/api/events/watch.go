@@ -182,7 +182,8 @@ func (s *Service) Watch(request *pharosv1.WatchRequest, stream grpc.ServerStream
 		}
 	}
 	state := s.Cluster.State()
-	if after := request.AfterRevision; after != nil && !history.Reaches(state, *after) {
+	after := request.AfterRevision
+	if after != nil && (!history.Reaches(state, *after) || history.MergedSince(state, request.GetOwner(), *after)) {
 		return status.Errorf(codes.OutOfRange, "the history does not reach back to revision %d: read the current state, and watch without after_revision", *after)
 	}
 	w := s.subscribe(request)
@@ -210,7 +211,7 @@ func (s *Service) Watch(request *pharosv1.WatchRequest, stream grpc.ServerStream
 		}
 		return stream.Send(e)
 	}
-	for _, e := range committedSince(state, revision, version) {
+	for _, e := range committedSince(history.Of(state, w.owner).State, revision, version) {
 		if err := send(e); err != nil {
 			return err
 		}

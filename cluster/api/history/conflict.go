@@ -22,7 +22,7 @@ func ChangedSince(state fsm.State, owner string, version uint64) bool {
 	}
 	return version > state.Snapshot.Version || version < state.Oldest() ||
 		slices.ContainsFunc(state.History, func(r fsm.Record) bool {
-			return r.Version > version && r.Undo != nil && r.Owner == owner && !state.IsMigration(r.Version)
+			return r.LastVersionOf(owner) > version && (r.Merged != nil || !state.IsMigration(r.Version))
 		})
 }
 
@@ -39,7 +39,8 @@ func CheckUndo(state fsm.State, owner string, from uint64, cfg config.Config) er
 	if len(wanted) == 0 {
 		return nil
 	}
-	if from < state.Oldest() {
+	merged := func(r fsm.Record) bool { return r.Merged != nil && r.LastVersionOf(owner) > from }
+	if from < state.Oldest() || slices.ContainsFunc(state.History, merged) {
 		return status.Errorf(codes.FailedPrecondition, "the document is based on version %d, and the history no longer shows what has changed since: "+
 			"get the current version, %d, and make your change there; or add --force to replace it", from, state.Snapshot.Version)
 	}
@@ -48,7 +49,7 @@ func CheckUndo(state fsm.State, owner string, from uint64, cfg config.Config) er
 		if r.Version <= from {
 			break
 		}
-		if r.Undo == nil || r.Owner != owner || state.IsMigration(r.Version) {
+		if r.LastVersionOf(owner) <= from || state.IsMigration(r.Version) {
 			continue
 		}
 		var undone []string

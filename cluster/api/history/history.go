@@ -21,57 +21,28 @@ import (
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
-// maxHistory is how many bytes of earlier configurations are kept. They are in the memory of
-// each node, and in each snapshot.
-const maxHistory = 64 << 20
-
-// Limit adds to the note of a command how much of the history stays. It is for the leader.
-func Limit(state fsm.State, c fsm.Command, now time.Time) fsm.Command {
-	if c.Note == nil {
-		return c
-	}
-	note, limits := *c.Note, state.Snapshot.Config.EffectiveHistory()
-	measure := func(next config.Config) {
-		undo := diff.NewFinePatch(next, state.Snapshot.Config)
-		note.Size, note.Fine = undo.Size(), undo.Fine()
-	}
-	if next, ok := state.Kept(c); ok {
-		limits = next.EffectiveHistory()
-		measure(next)
-	}
-	if c.ApplyConfig != nil {
-		limits = c.ApplyConfig.Config.EffectiveHistory()
-		measure(c.ApplyConfig.Config)
-	}
-	// Other changes may be on their way, so the records are not counted unless some must go.
-	note.Keep = *limits.Versions
-	size := note.Size
-	for i := len(state.History) - 1; i >= 0; i-- {
-		r, newer := state.History[i], len(state.History)-i // this change included
-		if size += r.Size; size > maxHistory || now.Sub(r.At) > limits.Age {
-			note.Keep = min(note.Keep, newer)
-			break
-		}
-	}
-	c.Note = &note
-	return c
-}
-
-// records returns the records of a history, the newest first, each with a function that lists its
-// changes. Before a gap in the history, the changes of the configuration are unknown.
+// records returns the records of a history, the newest first, each with a function that lists its changes. The function
+// is valid until the next record. Before a gap in the history, the changes of the configuration are unknown.
 func records(state fsm.State) iter.Seq2[fsm.Record, func() []diff.Change] {
 	return func(yield func(fsm.Record, func() []diff.Change) bool) {
 		rewind, oldest := diff.NewRewind(state.Snapshot.Config), state.Oldest()
+		// A step may copy a list with the objects of all owners, so the records that nobody asks about take one step together.
+		var skipped []diff.Patch
 		for _, r := range slices.Backward(state.History) {
+			pending := r.Undo != nil && r.Version > oldest
 			var before, after config.Config
-			if r.Undo != nil && r.Version > oldest {
-				var err error
-				if before, after, err = rewind.Back(*r.Undo); err != nil {
-					return // the patches were made from these configurations, so this does not happen
+			changed := func() []diff.Change {
+				if pending && rewind.Skip(skipped) == nil { // The patches were made from these configurations, so they fit.
+					before, after, _ = rewind.Back(*r.Undo)
+					pending, skipped = false, nil
 				}
+				return changesOf(r, before, after)
 			}
-			if !yield(r, func() []diff.Change { return changesOf(r, before, after) }) {
+			if !yield(r, changed) {
 				return
+			}
+			if pending {
+				skipped = append(skipped, *r.Undo)
 			}
 		}
 	}
@@ -98,16 +69,34 @@ func changesOf(r fsm.Record, before, after config.Config) []diff.Change {
 	return all
 }
 
-// ConfigOf returns the configuration of a version.
-func ConfigOf(state fsm.State, version uint64) (config.Snapshot, error) {
-	snapshot, err := state.Config(version)
+// ConfigOf returns the configuration of a version. If that version was merged, only the owner's part is right.
+func ConfigOf(past Past, version uint64) (config.Snapshot, error) {
+	same := version // The owner's part is the same in this version.
+	for _, r := range past.History {
+		if r.Version-r.Versions() < version && version < r.Version && r.LastVersionOf(past.owner) <= version {
+			same = r.Version
+		}
+	}
+	snapshot, err := past.Config(same)
 	if err != nil {
 		return snapshot, status.Error(codes.NotFound, err.Error())
 	}
+	snapshot.Version = version
 	return snapshot, nil
 }
 
-// Reaches says whether the history of a state has all changes since a revision.
+// MergedSince reports whether changes after a revision that an owner sees have been merged.
+func MergedSince(state fsm.State, owner string, revision uint64) bool {
+	return slices.ContainsFunc(state.History, func(r fsm.Record) bool {
+		if r.Merged == nil || r.Revision <= revision {
+			return false
+		}
+		_, has := r.Merged.Owners[owner]
+		return has || owner == config.Platform
+	})
+}
+
+// Reaches says whether the history of a state goes back to a revision.
 func Reaches(state fsm.State, revision uint64) bool {
 	oldest := state.Oldest()
 	first := slices.IndexFunc(state.History, func(r fsm.Record) bool { return r.Version >= oldest }) // Earlier records are before a gap.
@@ -144,6 +133,8 @@ func Page(state fsm.State, request *pharosv1.HistoryRequest) *pharosv1.HistoryRe
 		switch {
 		case request.Version != nil && r.Version < request.GetVersion():
 			return response
+		case r.Merged != nil:
+			continue
 		case request.GetBeforeRevision() > 0 && r.Revision >= request.GetBeforeRevision(), request.Version != nil && r.Version != request.GetVersion():
 			continue
 		case owner != config.Platform && r.Owner != owner && (r.Servers == nil || r.Owner != config.Platform || !slices.ContainsFunc(changed(), func(c diff.Change) bool { return !foreign(c) })):

@@ -103,7 +103,7 @@ func BenchmarkHistory(b *testing.B) {
 		b.Run(name+"/oldest", func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, err := ConfigOf(history.state, history.state.Oldest()); err != nil {
+				if _, err := ConfigOf(Of(history.state, ""), history.state.Oldest()); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -220,6 +220,9 @@ func operatedSince(state fsm.State, b start, by string, change fsm.OperateServer
 		if r.Revision <= b.since {
 			return result, made, true
 		}
+		if r.Merged != nil {
+			return result, made, made
+		}
 		if r.Servers != nil && r.By == by && r.Servers.Same(change) {
 			result, made = fsm.Result{Version: r.Version, Revision: r.Revision}, true
 		}
@@ -233,7 +236,10 @@ func operatedSince(state fsm.State, b start, by string, change fsm.OperateServer
 // would change nothing. known is false if the history does not go back so far.
 func madeSince(state fsm.State, since uint64, r Replacement) (version uint64, made, known bool) {
 	for v := state.Snapshot.Version; v > since; v-- {
-		if slices.ContainsFunc(state.History, func(h fsm.Record) bool { return h.Version == v && h.Undo != nil && h.Owner != r.Command.Note.Owner }) {
+		foreign := func(h fsm.Record) bool {
+			return h.Version-h.Versions() < v && v <= h.Version && h.LastVersionOf(r.Command.Note.Owner) < v
+		}
+		if slices.ContainsFunc(state.History, foreign) {
 			continue
 		}
 		snapshot, err := state.Config(v)
@@ -254,7 +260,7 @@ func madeLast(state fsm.State, r Replacement) bool {
 		return false
 	}
 	for _, h := range slices.Backward(state.History) {
-		if note := r.Command.Note; h.Undo != nil && h.Owner == note.Owner {
+		if note := r.Command.Note; h.LastVersionOf(note.Owner) > 0 {
 			return h.By == r.Command.By && h.Comment == note.Comment
 		}
 	}

@@ -92,7 +92,10 @@ func (s *Service) proposeChecked(ctx context.Context, command fsm.Command) (fsm.
 	if s.Clock != nil {
 		_, passed = s.Clock()
 	}
-	command = history.Limit(s.Cluster.State(), command, passed)
+	command = history.LimitMerging(s.Cluster.State(), command, passed, func() bool {
+		merging := fsm.Command{Note: &fsm.Note{Merge: []fsm.Merge{{}}}, OperateServers: &fsm.OperateServers{}}
+		return s.Builds.CanRead(ctx, s.Cluster.State(), merging) == nil
+	})
 	command = s.Cluster.State().WithOrder(command)
 	if c := command.ApplyConfig; c != nil {
 		seeded := *c

@@ -65,6 +65,18 @@ func (r *Rewind) Back(p Patch) (before, after config.Config, err error) {
 	return before, after, nil
 }
 
+// Skip goes back by any number of patches in one step.
+func (r *Rewind) Skip(patches []Patch) error {
+	if len(patches) == 0 {
+		return nil
+	}
+	p, err := Compose(patches)
+	if err == nil {
+		_, _, err = r.Back(p)
+	}
+	return err
+}
+
 // changedChildren has the two versions of the children that a step has changed in one object.
 type changedChildren[C any] struct {
 	object        string
