@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/atomicfile"
@@ -18,6 +19,7 @@ import (
 
 const (
 	segmentSize = 1 << 20
+	diskBlock   = 4 << 10
 	segmentEnd  = ".jsonl"
 	// maxPending limits the records of one node that wait in memory for the disk, in bytes.
 	maxPending = 4 << 20
@@ -33,6 +35,28 @@ type journal struct {
 	waiting  int    // bytes of pending
 	last     uint64 // number of the newest record; 0: there is none
 	lost     uint64 // records that could neither be written nor kept in memory
+
+	// These are by the number of a segment: see Log.thin.
+	usage   map[uint64]map[string]int64 // the bytes of each owner; only Log.Run uses it
+	thinned sync.Map                    // the files that may be shorter than a view says
+}
+
+func newJournal(dir string) *journal {
+	return &journal{dir: dir, usage: map[uint64]map[string]int64{}}
+}
+
+// size returns about how many bytes the journal takes on disk.
+func (j *journal) size() (size int64) {
+	for _, s := range j.segments {
+		size += max(s.size, diskBlock)
+	}
+	return size
+}
+
+// forget drops what is known about a segment that is gone.
+func (j *journal) forget(s segment) {
+	delete(j.usage, s.first)
+	j.thinned.Delete(s.first)
 }
 
 // segment is a file of a journal, up to the size that was written in full.
@@ -54,7 +78,7 @@ func (j *journal) path(s segment) string {
 // openJournal finds the records in dir. What a crash has left of a record at the end is not
 // counted, and overwritten by the next one.
 func openJournal(dir string) (*journal, error) {
-	j := &journal{dir: dir}
+	j := newJournal(dir)
 	files, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return j, nil
@@ -164,14 +188,12 @@ func write(path string, to segment, entries []entry) error {
 // expired takes the segments out of the journal that are beyond the limits, and returns their
 // paths. The newest one always stays.
 func (j *journal) expired(limits Limits, now time.Time) (paths []string) {
-	var size int64
-	for _, s := range j.segments {
-		size += s.size
-	}
+	size := j.size()
 	oldest := micros(now.Add(-limits.Age))
 	for len(j.segments) > 1 && (size > limits.Size || j.segments[1].first < oldest) {
 		paths = append(paths, j.path(j.segments[0]))
-		size -= j.segments[0].size
+		size -= max(j.segments[0].size, diskBlock)
+		j.forget(j.segments[0])
 		j.segments = j.segments[1:]
 	}
 	return paths
@@ -181,7 +203,7 @@ func micros(t time.Time) uint64 { return uint64(max(t.UnixMicro(), 0)) }
 
 // view is a journal at one time. It can be read while the journal changes.
 type view struct {
-	*journal // for path alone
+	*journal // only for what does not need the lock
 	segments []segment
 	pending  []entry
 	last     uint64
@@ -214,6 +236,9 @@ func (v view) part(i int) ([]byte, error) {
 	data := make([]byte, v.segments[i].size)
 	n, err := io.ReadFull(file, data)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		if _, thinned := v.thinned.Load(v.segments[i].first); thinned {
+			return data[:n], nil
+		}
 		err = fmt.Errorf("%s has only %d of %d bytes", file.Name(), n, len(data))
 	}
 	return data[:n], err

@@ -34,7 +34,7 @@ const (
 )
 
 // Limits say how long records are kept. They are for each node's journal. The oldest records go
-// when one of the limits is reached.
+// when one of the limits is reached: see also Log.thin.
 type Limits struct {
 	Size int64         // bytes
 	Age  time.Duration // A record is kept for this long.
@@ -136,6 +136,14 @@ func (l *Log) Run(ctx context.Context) {
 // maintain does what is due from time to time.
 func (l *Log) maintain(now time.Time) {
 	l.Collect()
+	l.mu.Lock()
+	journals := maps.Clone(l.journals)
+	l.mu.Unlock()
+	for node, j := range journals {
+		if err := l.thin(j); err != nil {
+			l.logger.Warn("the audit records of the busiest owner could not be removed, so the oldest of all are", "of", node, "error", err)
+		}
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, r := range l.refusals.due(now) {
@@ -329,7 +337,7 @@ func (l *Log) Extend(node string, lines []byte) error {
 		if len(l.journals) >= maxJournals {
 			return fmt.Errorf("there are audit records of %d nodes already: delete the directories of nodes that no longer exist in %s, and restart this node", len(l.journals), filepath.Join(l.dir, journalsName))
 		}
-		j = &journal{dir: filepath.Join(l.dir, journalsName, node)}
+		j = newJournal(filepath.Join(l.dir, journalsName, node))
 		l.journals[node] = j
 	}
 	added := false

@@ -116,7 +116,33 @@ func (c *Clients) Note(loop int, owner string, a netip.Addr, now time.Duration, 
 			least = at
 		}
 	}
+	if least.owner != "" || owner != "" { // Without owners, there is nothing to share.
+		least = s.fairVictim(least)
+	}
 	*least = client{prefix: p, owner: owner, Load: l, weight: least.weight + l.weight()}
+}
+
+// fairVictim returns the least client of an owner who has most places of a full set, or else the least of all. So the
+// crowd of one owner does not hide the few clients of another.
+func (s *clientSet) fairVictim(least *client) *client {
+	if !least.prefix.IsValid() {
+		return least
+	}
+	for first := range clientPlaces / 2 { // A majority has one of these places.
+		own, places := &s.now[first], 0
+		for i := first; i < clientPlaces; i++ {
+			if at := &s.now[i]; at.owner == own.owner {
+				places++
+				if at.weight < own.weight {
+					own = at
+				}
+			}
+		}
+		if places > clientPlaces/2 {
+			return own
+		}
+	}
+	return least
 }
 
 // turn begins a new window if it is time. The caller holds s.mu.

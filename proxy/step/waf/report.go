@@ -63,12 +63,11 @@ const (
 	timeLimit   = "The rules took longer than max_time"
 )
 
-// report has the recent findings. The one that was seen longest ago is evicted to make room.
+// report has the recent findings and requests.
 type report struct {
-	findings map[findingKey]*list.Element
-	recency  list.List // The list holds *Finding values, the latest first.
-	events   []Event   // a ring
-	next     int       // the oldest event, once there are maxEvents
+	places   map[findingKey]*list.Element // in findings
+	findings recency[Finding]
+	events   recency[Event]
 }
 
 type findingKey struct {
@@ -76,7 +75,9 @@ type findingKey struct {
 	rule                                int
 }
 
-func newReport() report { return report{findings: map[findingKey]*list.Element{}} }
+func newReport() report {
+	return report{map[findingKey]*list.Element{}, newRecency[Finding](maxFindings), newRecency[Event](maxEvents)}
+}
 
 // note reports a request.
 func (f *Firewall) note(q *request, found findings, limit string, blocked bool) {
@@ -94,25 +95,17 @@ func (f *Firewall) note(q *request, found findings, limit string, blocked bool) 
 }
 
 func (r *report) add(e Event) {
-	if len(r.events) < maxEvents {
-		r.events = append(r.events, e)
-	} else {
-		r.events[r.next] = e
-		r.next = (r.next + 1) % maxEvents
-	}
+	r.events.add(e.Owner, e)
 	for _, h := range e.Hits {
 		key := findingKey{e.Listener, e.Route, e.Owner, e.Path, h.Where, h.Rule}
-		at := r.findings[key]
-		if at == nil {
-			at = r.recency.PushFront(&Finding{Listener: e.Listener, Route: e.Route, Owner: e.Owner, Path: e.Path})
-			r.findings[key] = at
-			if r.recency.Len() > maxFindings {
-				last := r.recency.Remove(r.recency.Back()).(*Finding)
-				delete(r.findings, findingKey{last.Listener, last.Route, last.Owner, last.Path, last.Where, last.Rule})
+		if r.places[key] == nil {
+			place, last := r.findings.add(e.Owner, Finding{Listener: e.Listener, Route: e.Route, Owner: e.Owner, Path: e.Path})
+			r.places[key] = place
+			if last != nil {
+				delete(r.places, findingKey{last.Listener, last.Route, last.Owner, last.Path, last.Where, last.Rule})
 			}
 		}
-		r.recency.MoveToFront(at)
-		one := at.Value.(*Finding)
+		one := r.findings.touch(e.Owner, r.places[key])
 		one.Hit, one.ID, one.At = h, e.ID, e.At
 		one.Count++
 		if e.Blocked {
@@ -125,19 +118,17 @@ func (r *report) add(e Event) {
 func (f *Firewall) Findings() []Finding {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	out := make([]Finding, 0, f.report.recency.Len())
-	for at := f.report.recency.Front(); at != nil; at = at.Next() {
-		out = append(out, *at.Value.(*Finding))
-	}
-	return out
+	return f.report.findings.all()
 }
 
 // Event returns the request with this ID, if it is among the recent ones.
 func (f *Firewall) Event(id string) (Event, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if i := slices.IndexFunc(f.report.events, func(e Event) bool { return e.ID == id }); i >= 0 {
-		return f.report.events[i], true
+	for _, e := range slices.Backward(f.report.events.all()) { // A later request cannot hide one by using its ID.
+		if e.ID == id {
+			return e, true
+		}
 	}
 	return Event{}, false
 }
