@@ -13,7 +13,7 @@ import (
 func (n *Node) newIssuer() *acme.Issuer {
 	return acme.New(acme.Config{
 		Self: n.config.Name, Agent: "pharos/" + strings.ReplaceAll(n.opts.Version, " ", "-"), Cluster: n.store, Secrets: n.identity,
-		Spread: n.api.Spread, Unserved: n.reporter.Unserved, Program: n.changeDNS, Logger: n.logger,
+		Spread: n.api.Spread, Unserved: n.reporter.Unserved, Program: n.changeDNS, Nodes: n.nodes.Set, Logger: n.logger,
 	})
 }
 

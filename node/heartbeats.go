@@ -22,13 +22,15 @@ func (n *Node) describeToMembers(ctx context.Context) error {
 	var known []member.Meta
 	for {
 		view := n.reconciler.View()
-		_, news := n.members.Watch()
+		heard, news := n.members.Watch()
 		// Gates depend on which other nodes are healthy. This node's own data is news, too, but needs no step.
 		if now := others(); !reflect.DeepEqual(now, known) {
 			known = now
 			n.reconciler.Wake()
 		}
-		if err := n.members.SetMeta(n.reporter.Heartbeat()); err != nil {
+		meta := n.reporter.Heartbeat()
+		meta.Own = n.nodes.Update(n.store.State(), heard, view.Config)
+		if err := n.members.SetMeta(meta); err != nil {
 			n.logger.Warn("could not update the data in this node's heartbeats", "error", err)
 		}
 		select {

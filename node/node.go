@@ -90,6 +90,7 @@ type Node struct {
 	quic         *steering.QUIC
 	forwarding   *forward.Forwarding
 	names        *resolve.Resolver
+	nodes        *discovery.Nodes
 	denylist     *denylist.Enforcer
 	traces       *otlp.Exporter
 	hooks        *watch.Watcher
@@ -214,6 +215,7 @@ func (n *Node) newDataPlane() (err error) {
 	}
 	n.forwarding = forward.New(forward.Config{Logger: n.logger})
 	n.names = discovery.NewResolver(n.opts.Dir, n.logger)
+	n.nodes = discovery.NewNodes(n.opts.Dir, n.config, n.logger)
 	n.selfCheck = newSelfCheck(n.proxy, n.forwarding, n.opts.Dir, n.logger)
 	n.holder = n.newHolder()
 	n.denylist = denylist.New(n.proxy, n.logger)
@@ -233,6 +235,7 @@ func (n *Node) newDataPlane() (err error) {
 		Steering:     n.steering,
 		Forwarding:   n.forwarding,
 		Names:        n.names,
+		Nodes:        n.nodes.Set,
 		Interim:      discovery.LoadInterim(n.opts.Dir, n.logger),
 		SaveInterim:  func(i discovery.Interim) { discovery.SaveInterim(n.opts.Dir, i, n.logger) },
 

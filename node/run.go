@@ -172,6 +172,7 @@ func (r *run) startReconciler() {
 	r.startData(r.reconcilerGroup, "steering", r.steering.Run)
 	r.startData(r.reconcilerGroup, "forwarding", r.forwarding.Run)
 	r.startData(r.reconcilerGroup, "host names", r.names.Run)
+	r.startData(r.reconcilerGroup, "addresses of the nodes", r.nodes.Run)
 	r.startData(r.reconcilerGroup, "denied clients", func(ctx context.Context) error { return r.denylist.Run(ctx, r.reconciler.View) })
 }
 func (r *run) startBGP() { r.startData(r.bgpGroup, "BGP speaker", r.speaker.Run) }

@@ -184,7 +184,9 @@ func (r *run) warm(ctx context.Context) error {
 	}
 	whole.Listeners = nil
 	r.mandates.Inherit(mandate.Agreed(desired, r.config.Name))
-	if err := r.proxy.Apply(ctx, discovery.WithKnown(whole, desired, r.names, discovery.LoadInterim(r.opts.Dir, r.logger))); err != nil {
+	whole = discovery.WithKnown(whole, desired, r.names, discovery.LoadInterim(r.opts.Dir, r.logger))
+	whole, _ = discovery.OffNodes(whole, desired.Snapshot.Config, r.nodes.Set()) // The reconciler reports the servers later.
+	if err := r.proxy.Apply(ctx, whole); err != nil {
 		return err
 	}
 	tasks.Poll(ctx, warmLimit, func() bool {

@@ -6,9 +6,13 @@ import (
 	"fmt"
 	"hash/fnv"
 	"math"
+	"net"
+	"net/netip"
 	"slices"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/pharos-lb/pharos/cluster/config/nodeaddr"
 )
 
 // Meta is the metadata that a node sends with its heartbeats.
@@ -53,6 +57,26 @@ type Meta struct {
 	Memory uint64
 	// Shifts changes shortly before the node announces another link bandwidth, and again when it does. Routers then move flows.
 	Shifts uint8
+	// Own has the node's ports and the addresses of its interfaces. Only the first ones are sent if there is no room for
+	// all. It is empty for the previous release.
+	Own []nodeaddr.Hash
+}
+
+// maxOwn is the largest number of hashes in Own that fits into a field.
+const maxOwn = math.MaxUint8 / 4
+
+// Hashes returns all that is known to lead to the node.
+func (m Meta) Hashes() []nodeaddr.Hash {
+	all := slices.Concat(m.Own, nodeaddr.OfPort(m.Control))
+	if host, _, err := net.SplitHostPort(m.Control); err == nil && len(m.Own) == 0 {
+		all = append(all, nodeaddr.OfPort(net.JoinHostPort(host, "9090"))...) // the default of metrics
+	}
+	for _, text := range m.Addresses {
+		if a, err := netip.ParseAddr(text); err == nil {
+			all = append(all, nodeaddr.OfAddress(a))
+		}
+	}
+	return all
 }
 
 // maxUnwell is the largest number of VIPs in Unwell. Each takes four bytes, and the size of the
@@ -101,6 +125,7 @@ const (
 	tagShortfalls // the filter; empty if no bit is set
 	tagRevision   // uvarint
 	tagShifts     // one byte
+	tagOwn        // uint32, big-endian, for each hash
 )
 
 const (
@@ -182,6 +207,13 @@ func (m Meta) encode() ([]byte, error) {
 	if m.Apart != nil && fits(m.Apart.encode()) { // Without Apart, the other nodes use Unwell.
 		field(tagApart, m.Apart.encode())
 	}
+	if n := min(len(m.Own), maxOwn, (memberlist.MetaMaxSize-len(b)-2)/4); n > 0 {
+		var all []byte
+		for _, h := range m.Own[:n] {
+			all = binary.BigEndian.AppendUint32(all, uint32(h))
+		}
+		field(tagOwn, all)
+	}
 	if err == nil && len(b) > memberlist.MetaMaxSize {
 		err = fmt.Errorf("%w: %d bytes, at most %d fit", ErrMetaTooLong, len(b), memberlist.MetaMaxSize)
 	}
@@ -252,6 +284,10 @@ func decodeMeta(b []byte) (Meta, error) {
 			m.AllUnwell, m.Unwell = len(value) == 0, nil
 			for ; len(value) > 0; value = value[4:] {
 				m.Unwell = append(m.Unwell, binary.BigEndian.Uint32(value))
+			}
+		case tagOwn:
+			for m.Own = nil; len(value) >= 4; value = value[4:] {
+				m.Own = append(m.Own, nodeaddr.Hash(binary.BigEndian.Uint32(value)))
 			}
 		case tagShortfalls:
 			m.Shortfalls, err = decodeShortfalls(value)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/pharos-lb/pharos/cluster/config/nodeaddr"
 )
 
 func full() Meta {
@@ -19,6 +21,7 @@ func full() Meta {
 		Apart:      &Apart{IPv6: true, Unwell: []uint32{7}},
 		Shortfalls: &Shortfalls{3: 1, 127: 128},
 		Build:      1 << 60, Outdated: true, LogFailed: true, Memory: 256 << 20, Revision: 300, Shifts: 200,
+		Own: nodeaddr.OfPort("192.0.2.1:9090"),
 	}
 }
 

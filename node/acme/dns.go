@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/config/nodeaddr"
 	"github.com/pharos-lb/pharos/node/tasks"
 )
 
@@ -83,7 +84,9 @@ func (j *job) withdraw(ctx context.Context, all []record) {
 func (j *job) change(ctx context.Context, action string, r record) error {
 	var err error
 	if j.acme.DNS != nil {
-		err = update(ctx, *j.acme.DNS, action, r)
+		if err = j.checkNameServer(); err == nil {
+			err = update(ctx, *j.acme.DNS, action, r)
+		}
 	} else if err = j.programs.Acquire(ctx, 1); err == nil {
 		err = j.Program(ctx, action, r.name, r.value)
 		j.programs.Release(1)
@@ -92,6 +95,15 @@ func (j *job) change(ctx context.Context, action string, r record) error {
 		return fmt.Errorf("%s of the TXT record %s: %w", action, r.name, err)
 	}
 	return nil
+}
+
+// checkNameServer refuses an owner's name server on a node.
+func (j *job) checkNameServer() error {
+	owner := j.config.Index().OwnerOf("certificate", j.name)
+	if owner == config.Platform || j.Nodes == nil {
+		return nil
+	}
+	return j.Nodes().For(j.config).Owner(owner, nodeaddr.Target(string(j.acme.DNS.Server), nodeaddr.DNSPort))
 }
 
 // update changes a zone on its primary name server (RFC 2136).

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/config/nodeaddr"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
@@ -45,6 +46,8 @@ type Config struct {
 	Unserved func(vips []string) string
 	// Program changes TXT records; action is "present" or "cleanup".
 	Program func(ctx context.Context, action, name, value string) error
+	// Nodes returns the addresses that an owner's name server must not have. It may be nil.
+	Nodes func() *nodeaddr.Set
 	// Resolvers are asked whether the name of a record is an alias. Empty: those of resolv.conf(5).
 	Resolvers []string
 	Logger    *slog.Logger

@@ -141,6 +141,9 @@ func (r *Reconciler) apply(ctx context.Context, desired fsm.Desired) (fsm.Desire
 // proxyConfig returns the configuration that the proxy should run now. A drained node gets it
 // without listeners: it continues with the health checks, but accepts no connections.
 func (r *Reconciler) proxyConfig(desired fsm.Desired) (proxy.Config, error) {
+	if err := r.nodes.check(desired.Snapshot.Config); err != nil {
+		return proxy.Config{}, err
+	}
 	pc, err := r.translated.Follow(desired, r.secrets)
 	if err != nil {
 		return proxy.Config{}, err
@@ -160,7 +163,7 @@ func (r *Reconciler) proxyConfig(desired fsm.Desired) (proxy.Config, error) {
 		pc.Listeners = nil
 	}
 	pc = plan.PreferZone(plan.HeedRefusals(pc, desired.Snapshot.Config), desired.Snapshot.Config, r.self.Name)
-	pc = r.names.Locate(pc, desired, r.running)
+	pc = r.nodes.apply(r.names.Locate(pc, desired, r.running), desired.Snapshot.Config)
 	return leaveOutIPv6(r.kernel.leaveToKernel(pc, desired.Snapshot.Config), r.lacksIPv6), nil
 }
 
@@ -194,6 +197,9 @@ func (r *Reconciler) serveAgain(ctx context.Context) error {
 // relocate gives the proxy the new addresses of host names. The proxy lets what is in flight to
 // the old ones end. relocate also retries the parts of owners that have failed.
 func (r *Reconciler) relocate(ctx context.Context, now time.Time) {
+	if r.running != nil && r.nodes.changed(r.running.Snapshot.Config) {
+		r.names.Changed = true
+	}
 	if !r.names.Changed && !r.parts.due(now) || r.running == nil || r.frozen != thawed || r.stopping || r.draining && !r.drained {
 		return
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/config/incremental"
+	"github.com/pharos-lb/pharos/cluster/config/nodeaddr"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/node/plan"
 	"github.com/pharos-lb/pharos/node/statefile"
@@ -91,7 +92,10 @@ func (r *Reconciler) serveParts(ctx context.Context, desired fsm.Desired) (fsm.D
 		}
 		wanted := partOf(desired, owner)
 		if used[owner] == 0 {
-			causes[owner], r.names.Wanted = cause, append(r.names.Wanted, wanted.Snapshot.Config.Pools...)
+			causes[owner] = cause
+			if _, onNode := errors.AsType[*nodeaddr.Error](cause); !onNode { // Otherwise its resolver would be asked.
+				r.names.Wanted = append(r.names.Wanted, wanted.Snapshot.Config.Pools...)
+			}
 		}
 		substitutes[owner], used[owner] = r.nextSubstitute(used[owner], owner, wanted, mixed.Snapshot.Config)
 		mixed = withPart(mixed, owner, substitutes[owner])
@@ -121,6 +125,9 @@ func (r *Reconciler) culprit(d fsm.Desired, err error) (owner string, cause erro
 	c := d.Snapshot.Config
 	if bind, is := errors.AsType[*proxy.BindError](err); is {
 		return c.Index().OwnerOf("listener", bind.Listener), err
+	}
+	if refused, is := errors.AsType[*nodeaddr.Error](err); is {
+		return refused.Owner, err
 	}
 	alone := d
 	alone.Snapshot.Config = config.Config{}

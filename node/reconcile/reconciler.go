@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/config/nodeaddr"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/member"
 	"github.com/pharos-lb/pharos/node/announce"
@@ -38,6 +39,7 @@ type Reconciler struct {
 	bgp       advertiser
 	kernel    kernelPlane
 	names     *discovery.Locator
+	nodes     nodeRule
 	checks    *vipcheck.Checks
 	confirmer poolConfirmer
 	gates     announce.Decider
@@ -128,6 +130,7 @@ type Options struct {
 	Steering   steering
 	Forwarding forwarding
 	Names      discovery.Resolver
+	Nodes      func() *nodeaddr.Set
 }
 
 // New returns a reconciler that runs no configuration yet.
@@ -137,6 +140,7 @@ func New(self nodefile.Config, speaker bgpSpeaker, addrs addresses, dp dataPlane
 		loopback:  loopback{addrs: addrs, ports: o.Ports, logger: logger},
 		bgp:       advertiser{self: self, secrets: o.Secrets, speaker: speaker, logger: logger},
 		kernel:    kernelPlane{self: self, proxy: dp, forwarding: o.Forwarding},
+		nodes:     nodeRule{current: o.Nodes},
 		checks:    vipcheck.New(self.CheckCommands, logger),
 		confirmer: poolConfirmer{proxy: dp, kernel: o.Forwarding},
 		trial:     ownTrials{self: self.Name, logger: logger},

@@ -90,6 +90,7 @@ func (r *Reconciler) publish() {
 		Gates: r.gates.VIPs(), AddressGates: r.gates.Addresses(), Shortfalls: r.gates.Shortfalls(), Handed: r.bgp.last, Peering: r.bgp.peering, replaced: make(chan struct{}),
 		Bandwidths: r.bgp.weigher.Bandwidths, Shifts: r.bgp.weigher.Shifts,
 	}
+	v.Warnings = append(v.Warnings, r.nodes.warnings...)
 	if r.running != nil {
 		v.Version, v.Revision, v.Applied = r.running.Snapshot.Version, r.running.Revision, true
 		v.Config, v.Desired = r.running.Snapshot.Config, r.trial.agreed(r.parts.whole(*r.running))

@@ -14,6 +14,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/listing"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/compat"
+	"github.com/pharos-lb/pharos/cluster/config/nodeaddr"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/security"
 )
@@ -54,6 +55,8 @@ type Member struct {
 	Partial        bool          // it runs its version without the newest objects of some owner
 	LogFailed      bool          // its log is unusable, so it takes no part in Raft
 	Memory         uint64        // The member may use this many bytes. It is 0 if unknown.
+
+	Hashes []nodeaddr.Hash // of all its addresses, and of the ports of Pharos there
 }
 
 // DefaultTimeout is how long a node usually waits for the answer of another one.

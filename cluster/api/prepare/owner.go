@@ -51,7 +51,9 @@ func (p *Preparer) ComposeStored(ctx context.Context, state fsm.State, request *
 		if fieldErrs = append(p.firewallsFit(cfg), exceededShares(present, cfg, owner, memory)...); len(fieldErrs) == 0 {
 			fieldErrs = p.fieldErrors(cfg)
 		}
-		fieldErrs = cfg.InPart(owner, part, fieldErrs)
+		if fieldErrs = cfg.InPart(owner, part, fieldErrs); len(fieldErrs) == 0 {
+			fieldErrs = p.onNodes(state, owner, part)
+		}
 	}
 	if len(fieldErrs) > 0 {
 		return present, apierr.Invalid(config.Locate(request.GetFile(), request.GetDocument(), fieldErrs))
