@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"slices"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -18,6 +19,23 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/scope"
 	"github.com/pharos-lb/pharos/cluster/security"
 )
+
+// inTurns returns a service whose calls wait for their turn. An interceptor would be too late, since gRPC has read the
+// request by then.
+func (s *Server) inTurns(service grpc.ServiceDesc) *grpc.ServiceDesc {
+	service.Methods = slices.Clone(service.Methods)
+	for i, m := range service.Methods {
+		service.Methods[i].Handler = func(server any, ctx context.Context, read func(any) error, admit grpc.UnaryServerInterceptor) (any, error) {
+			ctx, leave, err := s.AwaitTurn(ctx, "/"+service.ServiceName+"/"+m.MethodName)
+			if err != nil {
+				return nil, err
+			}
+			defer leave()
+			return m.Handler(server, ctx, read, admit)
+		}
+	}
+	return &service
+}
 
 // admit is the interceptor of all calls: it audits them, authorizes them, and catches their panics.
 func (s *Server) admit(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (response any, err error) {
@@ -59,7 +77,12 @@ func (s *Server) answer(ctx context.Context, call *calls.Call, request any, hand
 
 // admitStream does for streams what admit does for other calls.
 func (s *Server) admitStream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
-	_, err := s.admit(stream.Context(), nil, &grpc.UnaryServerInfo{Server: server, FullMethod: info.FullMethod}, func(ctx context.Context, _ any) (any, error) {
+	ctx, leave, err := s.AwaitTurn(stream.Context(), info.FullMethod)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	_, err = s.admit(ctx, nil, &grpc.UnaryServerInfo{Server: server, FullMethod: info.FullMethod}, func(ctx context.Context, _ any) (any, error) {
 		return nil, handle(server, admitted{stream, ctx, s.Confine})
 	})
 	return err

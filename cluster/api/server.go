@@ -214,7 +214,7 @@ func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 2 * time.Second, PermitWithoutStream: true}),
 	)
-	pharosv1.RegisterControlServer(server, s)
+	server.RegisterService(s.inTurns(pharosv1.Control_ServiceDesc), s)
 	pharosv1.RegisterPeerServer(server, s)
 	defer s.peersService.Close()
 	defer s.auditingService.Start(ctx)()
@@ -256,7 +256,10 @@ func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 // RunHTTP serves the same calls as Run over HTTP, on the connections of security.Mux.HTTP, until
 // ctx ends. Run must run at the same time.
 func (s *Server) RunHTTP(ctx context.Context, listener net.Listener) error {
-	return rest.New(rest.Config{Control: s, Intercept: s.admit, Identify: s.Identify, MaxBody: yamldoc.MaxDocument, Node: s.identity.Name(), Logger: s.logger}).Serve(ctx, listener)
+	return rest.New(rest.Config{
+		Control: s, Intercept: s.admit, Identify: s.Identify, AwaitTurn: s.AwaitTurn,
+		MaxBody: yamldoc.MaxDocument, Node: s.identity.Name(), Logger: s.logger,
+	}).Serve(ctx, listener)
 }
 
 // CanRead implements store.Readers.

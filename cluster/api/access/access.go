@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/pharos-lb/pharos/cluster/api/admission"
 	"github.com/pharos-lb/pharos/cluster/api/auditing"
 	"github.com/pharos-lb/pharos/cluster/api/calls"
 	"github.com/pharos-lb/pharos/cluster/api/history"
@@ -36,8 +37,9 @@ type Service struct {
 	auditor  *auditing.Service
 	trust    *trust.Service
 
-	made time.Time
-	used chan string // names of API tokens whose use has to be noted
+	queue admission.Queue
+	made  time.Time
+	used  chan string // names of API tokens whose use has to be noted
 }
 
 // New makes a Service. It starts nothing.
@@ -148,6 +150,15 @@ func (s *Service) authenticate(ctx context.Context) (context.Context, security.C
 func (s *Service) Identify(ctx context.Context) error {
 	_, _, err := s.authenticate(ctx)
 	return err
+}
+
+// AwaitTurn waits until a call may work: see admission.Queue.Enter. An unknown caller does not wait, since Authorize refuses it.
+func (s *Service) AwaitTurn(ctx context.Context, method string) (_ context.Context, leave func(), _ error) {
+	_, from, err := s.authenticate(ctx)
+	if err != nil {
+		return ctx, func() {}, nil
+	}
+	return s.queue.Enter(ctx, from, calls.Of(method).Load)
 }
 
 // checkOperator returns an error if an operator's certificate was revoked or is not on record.

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/pharos-lb/pharos/cluster/api/admission"
 	"github.com/pharos-lb/pharos/cluster/api/calls"
 	"github.com/pharos-lb/pharos/cluster/api/listing"
 	"github.com/pharos-lb/pharos/cluster/api/peers"
@@ -46,7 +47,12 @@ func (s *Service) AuditLog(ctx context.Context, request *pharosv1.AuditLogReques
 		s.Audits.Collect()
 		response.Incomplete = s.refresh(ctx)
 	}
-	page := s.Audits.AwaitRead(ctx, s.Stopping, query, wait)
+	page := s.Audits.Read(query)
+	if len(page.Records) == 0 && wait > 0 {
+		admission.Pause(ctx) // What follows reads only new records.
+		query.After = page.Next
+		page = s.Audits.AwaitRead(ctx, s.Stopping, query, wait)
+	}
 	for node, damage := range page.Damage {
 		response.Incomplete = append(response.Incomplete, &pharosv1.Unasked{Node: node, Reason: damage})
 	}

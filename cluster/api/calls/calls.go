@@ -36,6 +36,7 @@ type Call struct {
 	// Scope says whether a token with an owner may make the call.
 	Scope Scope
 
+	Load  Load
 	State StateUse
 	// CatchUp makes the node catch up with the leader first, since the answer shows the committed state or depends on it.
 	CatchUp bool
@@ -60,6 +61,17 @@ type Call struct {
 
 	Routes []Route
 }
+
+// Load says what a call costs. Package admission bounds the calls of each load.
+type Load int
+
+// The values of Load.
+const (
+	Light    Load = iota
+	Document      // It reads or writes a whole document.
+	Search        // It goes through many requests or records, and may return thousands.
+	Stream        // It stays open.
+)
 
 // StateUse says whether a call waits until the node, after its start, has the replicated state.
 type StateUse int

@@ -23,11 +23,11 @@ const runAgain = "run the command again, which is safe"
 var All = []Call{
 	// The configuration.
 	{
-		Name: "Get", Role: security.View, State: StateOptional, CatchUp: true,
+		Name: "Get", Role: security.View, Load: Document, State: StateOptional, CatchUp: true,
 		Routes: []Route{{Verb: "GET", Path: ConfigPath, Omits: []string{"document", "kind", "name"}}},
 	},
 	{
-		Name: "Apply", Role: security.Admin, ViewDryRun: true, CatchUp: true, Once: true, Record: record(recordApply),
+		Name: "Apply", Role: security.Admin, Load: Document, ViewDryRun: true, CatchUp: true, Once: true, Record: record(recordApply),
 		Advice: `"pharos get" shows whether it was made`,
 		// If the first call succeeded, it changed the version, and a condition on the old version fails.
 		Repeat: func(request any) bool { return request.(*pharosv1.ApplyRequest).Base == nil },
@@ -40,15 +40,15 @@ var All = []Call{
 		},
 	},
 	{
-		Name: "Set", Role: security.Admin, ViewDryRun: true, CatchUp: true, Record: record(recordSet), Operate: setsSplit,
+		Name: "Set", Role: security.Admin, Load: Document, ViewDryRun: true, CatchUp: true, Record: record(recordSet), Operate: setsSplit,
 		Advice: `"pharos get" shows whether it was made`, Routes: []Route{{Verb: "POST", Path: "/v1/config:set", ID: "setValue"}},
 	},
-	{Name: "History", Role: security.View, CatchUp: true, Routes: get("/v1/history")},
-	{Name: "Backup", Role: security.Admin, CatchUp: true, Routes: get("/v1/backup")},
+	{Name: "History", Role: security.View, Load: Search, CatchUp: true, Routes: get("/v1/history")},
+	{Name: "Backup", Role: security.Admin, Load: Search, CatchUp: true, Routes: get("/v1/backup")},
 
 	// Trials.
 	{
-		Name: "BeginTrial", Role: security.Admin, ViewDryRun: true, Record: record(recordBeginTrial),
+		Name: "BeginTrial", Role: security.Admin, Load: Document, ViewDryRun: true, Record: record(recordBeginTrial),
 		Advice: `"pharos trial" shows whether it has begun`, Routes: []Route{{Verb: "PUT", Path: TrialPath, Omits: []string{"document", "file"}}},
 	},
 	{Name: "GetTrial", Role: security.View, CatchUp: true, Routes: get(TrialPath)},
@@ -59,16 +59,16 @@ var All = []Call{
 	{Name: "Members", Role: security.View, State: StateOptional, CatchUp: true, Routes: get("/v1/members")},
 	{Name: "Explain", Role: security.View, State: StateOptional, CatchUp: true, Routes: get("/v1/vips/{vip}")},
 	{Name: "Routing", Role: security.View, State: StateOptional, CatchUp: true, Routes: get("/v1/routing")},
-	{Name: "ExplainPath", Role: security.View, State: StateOptional, Routes: post("/v1/requests:explain")},
-	{Name: "CompareRequests", Role: security.View, Routes: post("/v1/requests:compare")},
+	{Name: "ExplainPath", Role: security.View, Load: Document, State: StateOptional, Routes: post("/v1/requests:explain")},
+	{Name: "CompareRequests", Role: security.View, Load: Document, Routes: post("/v1/requests:compare")},
 	{Name: "TopClients", Role: security.View, State: StateOptional, Routes: get("/v1/clients:top")},
 	{Name: "Connections", Role: security.View, State: StateOptional, Routes: get("/v1/connections")},
 	{Name: "Activity", Role: security.View, State: StateOptional, Routes: get("/v1/activity")},
 	{Name: "WAFReport", Role: security.View, State: StateOptional, Routes: get("/v1/waf-report")},
 	{Name: "ListCertificates", Role: security.View, Routes: get("/v1/certificates")},
-	{Name: "AuditLog", Role: security.View, State: StateOptional, Routes: get("/v1/audit")},
-	{Name: "Logs", Role: security.View, State: StateOptional, Routes: get("/v1/logs")},
-	{Name: "Watch", Role: security.View, Routes: get("/v1/watch")},
+	{Name: "AuditLog", Role: security.View, Load: Search, State: StateOptional, Routes: get("/v1/audit")},
+	{Name: "Logs", Role: security.View, Load: Search, State: StateOptional, Routes: get("/v1/logs")},
+	{Name: "Watch", Role: security.View, Load: Stream, Routes: get("/v1/watch")},
 
 	// Traffic operations.
 	{Name: "ListServers", Role: security.View, State: StateOptional, CatchUp: true, Routes: get("/v1/servers")},

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/pharos-lb/pharos/cluster/api/admission"
 	"github.com/pharos-lb/pharos/cluster/api/host"
 	"github.com/pharos-lb/pharos/cluster/api/logs/filter"
 	"github.com/pharos-lb/pharos/cluster/api/peers"
@@ -55,9 +56,12 @@ func (s *Service) Logs(ctx context.Context, request *pharosv1.LogsRequest) (*pha
 		if err != nil || news || wait == 0 || request.GetAfter() == "" {
 			return response, err
 		}
+		admission.Pause(ctx)
 		select {
 		case <-time.After(poll):
-			continue
+			if admission.Resume(ctx) == nil {
+				continue
+			}
 		case <-over:
 		case <-s.Stopping:
 		case <-ctx.Done():

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/pharos-lb/pharos/cluster/api/admission"
 	"github.com/pharos-lb/pharos/cluster/api/calls"
 	"github.com/pharos-lb/pharos/cluster/api/listing"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
@@ -30,6 +31,7 @@ func (g *Group) AwaitRevision(ctx context.Context, revision uint64, timeout time
 
 // AwaitOwner is like AwaitRevision, but a member also fails if it runs the revision without an owner's part of it.
 func (g *Group) AwaitOwner(ctx context.Context, owner string, revision uint64, timeout time.Duration) []*pharosv1.NodeApplied {
+	admission.Pause(ctx)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	members := g.Live()

@@ -47,9 +47,11 @@ type Config struct {
 	Intercept grpc.UnaryServerInterceptor
 	// Identify returns an error if the caller is unknown. It is called before the body is read.
 	Identify func(context.Context) error
-	MaxBody  int64 // bytes
-	Node     string
-	Logger   *slog.Logger
+	// AwaitTurn waits until a call may work. It is called before the body is read, and leave after the answer is sent.
+	AwaitTurn func(ctx context.Context, method string) (_ context.Context, leave func(), _ error)
+	MaxBody   int64 // bytes
+	Node      string
+	Logger    *slog.Logger
 }
 
 // Handler answers the requests.
@@ -127,6 +129,13 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !c.checkUser() {
 		return
 	}
+	ctx, leave, err := h.AwaitTurn(c.ctx, c.method())
+	if err != nil {
+		c.fail(err)
+		return
+	}
+	defer leave()
+	c.ctx = ctx
 	c.serve()
 }
 

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/pharos-lb/pharos/cluster/api/admission"
 	"github.com/pharos-lb/pharos/cluster/api/outage"
 	"github.com/pharos-lb/pharos/cluster/api/peers"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
@@ -24,7 +25,9 @@ func (s *Service) awaitServers(ctx context.Context, deadline time.Time, done fun
 	tick := time.NewTicker(serverPoll)
 	defer tick.Stop()
 	for {
+		_ = admission.Resume(ctx) // The change is made, so the call must not be refused any more.
 		answers, reasons := s.Statuses.OfLive(ctx, s.Peers.Live())
+		admission.Pause(ctx)
 		if done(answers, reasons) && len(reasons) == 0 || ctx.Err() != nil || !time.Now().Before(deadline) {
 			return peers.Unasked(reasons)
 		}
