@@ -2,6 +2,7 @@ package portfilter
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 
 	"golang.org/x/sys/unix"
@@ -11,6 +12,8 @@ import (
 type changes struct {
 	fd     int
 	buffer [8192]byte // NLMSG_GOODSIZE is at most this
+	// natChain is set when concern has passed a notification about a NAT chain. The caller resets it.
+	natChain bool
 }
 
 func followChanges() (*changes, error) {
@@ -25,6 +28,9 @@ func followChanges() (*changes, error) {
 	return &changes{fd: fd}, nil
 }
 
+// natChainType is the attribute by which a notification says that a chain is a NAT chain: its length, type and value.
+var natChainType = append(binary.NativeEndian.AppendUint16(binary.NativeEndian.AppendUint16(nil, 8), unix.NFTA_CHAIN_TYPE), "nat\x00"...)
+
 // mostNotifications limits one call of concern. The next call finds the rest.
 const mostNotifications = 1024
 
@@ -37,6 +43,7 @@ func (c *changes) concern(table string) (changed bool) {
 			break
 		}
 		changed = changed || err != nil || bytes.Contains(c.buffer[:n], []byte(table+"\x00"))
+		c.natChain = c.natChain || err != nil || bytes.Contains(c.buffer[:n], natChainType)
 	}
 	return changed
 }

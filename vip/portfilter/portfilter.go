@@ -1,7 +1,7 @@
 // Package portfilter makes a VIP answer only on the ports of its listeners. A VIP is an address of the machine, so
 // without the filter every program that listens on all addresses, such as sshd, would answer on it.
 //
-// The filter is a table of nftables (rules.go). Unlike a socket lookup program in eBPF, a table stays when the process is
+// The filter is a table of nftables (rules.go, nat.go). Unlike a socket lookup program in eBPF, a table stays when the process is
 // killed, as the VIPs do, and works on older kernels.
 package portfilter
 
@@ -42,6 +42,9 @@ type Open struct {
 // retryEvery is the time between attempts to write a table that the kernel has refused.
 const retryEvery = 5 * time.Second
 
+// tablePrefix is followed by the node's name.
+const tablePrefix = "pharos_"
+
 // Filter keeps the table of one node. All methods are safe for concurrent use. They act in the network namespace of
 // the calling thread. They return no errors, since a node serves its VIPs even if it cannot filter: see Trouble.
 type Filter struct {
@@ -60,7 +63,7 @@ type Filter struct {
 
 // New returns the Filter of a node. It does not change the kernel.
 func New(node string, log *slog.Logger) *Filter {
-	return &Filter{table: "pharos_" + node, log: log}
+	return &Filter{table: tablePrefix + node, log: log}
 }
 
 // Cover sets the addresses that are filtered. Without any, the table is removed.
@@ -118,7 +121,8 @@ func (f *Filter) Retire() {
 }
 
 // Keep restores the table if another program has changed it, as "nft flush ruleset" does whenever a firewall is reloaded.
-// It also repeats a write that has failed. It costs one system call, and should be called about once a second.
+// It also repeats a write that has failed, and notices when another program starts to use NAT. It costs a few system calls,
+// and should be called about once a second.
 func (f *Filter) Keep() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -127,10 +131,26 @@ func (f *Filter) Keep() {
 		if time.Since(f.tried) >= retryEvery {
 			f.update()
 		}
-	case f.changes != nil && f.changes.concern(f.table):
+	case f.changes != nil && f.changes.concern(f.table), f.startedNAT():
 		f.written = nil
 		f.update()
 	}
+}
+
+// startedNAT reports whether another program has started to use NAT since the table was written.
+func (f *Filter) startedNAT() bool {
+	if f.changes == nil || f.written == nil || f.written.nat == natPin {
+		return false
+	}
+	if hasLegacyNAT() {
+		return true
+	}
+	if !f.changes.natChain {
+		return false
+	}
+	found, err := hasNATChains()
+	f.changes.natChain = err != nil
+	return found
 }
 
 // Trouble says why the table is not as it should be, or returns nil.
@@ -140,10 +160,11 @@ func (f *Filter) Trouble() error {
 	return f.trouble
 }
 
-// content is what the sets of the table have.
+// content is what the table has.
 type content struct {
 	vips  map[netip.Addr]bool
 	ports map[Port]bool
+	nat   natMode // write chooses it
 }
 
 func (f *Filter) wanted() *content {
@@ -194,6 +215,14 @@ func (f *Filter) write(want *content) (err error) {
 		if f.changes, err = followChanges(); err != nil {
 			return err
 		}
+	}
+	found, err := hasNATChains()
+	if err != nil {
+		return fmt.Errorf("list the chains: %w", err)
+	}
+	want.nat = natRefuse
+	if found || hasLegacyNAT() {
+		want.nat = natPin
 	}
 	defer f.changes.concern(f.table) // discards the notifications of this write
 	return writeTable(f.table, want)

@@ -314,8 +314,11 @@ func TestICMPPasses(t *testing.T) {
 	}
 }
 
-func TestRepliesToTheMachinePass(t *testing.T) {
-	n := newNetwork(t)
+func TestRepliesToTheMachinePass(t *testing.T) { newNetwork(t).expectReplies() }
+
+// expectReplies checks that connections and datagrams from the VIPs are answered.
+func (n *network) expectReplies() {
+	t := n.t
 	for i, s := range sides {
 		var l net.Listener
 		var remote net.PacketConn

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The rules use no connection tracking, which would cost a table entry for each connection of the machine. A TCP
+// These rules use no connection tracking, which would cost a table entry for each connection of the machine. A TCP
 // connection can only begin with a SYN, so all other segments pass at the first rule. For UDP, the table remembers to whom
 // other programs have sent from a VIP. Packets that the node forwards or steers leave before the input hook.
 // `nft list table inet pharos_NODE` shows the rules.
@@ -62,19 +62,27 @@ func (f *family) has(a netip.Addr) bool { return a.BitLen() == 8*int(f.size) }
 // clause is a match or a statement of a rule.
 type clause = []expr.Any
 
-func addRules(c *nftables.Conn, t *nftables.Table, all []*family) {
+var (
+	accept          = clause{&expr.Verdict{Kind: expr.VerdictAccept}}
+	sourcePort      = header(expr.PayloadBaseTransportHeader, 0, 2)
+	destinationPort = header(expr.PayloadBaseTransportHeader, 2, 2)
+)
+
+func goTo(chain *nftables.Chain) clause {
+	return clause{&expr.Verdict{Kind: expr.VerdictGoto, Chain: chain.Name}}
+}
+
+func addRule(c *nftables.Conn, chain *nftables.Chain, parts ...clause) {
+	c.AddRule(&nftables.Rule{Table: chain.Table, Chain: chain, Exprs: slices.Concat(parts...)})
+}
+
+func addRules(c *nftables.Conn, t *nftables.Table, all []*family, nat natMode) {
 	hook := func(name string, at *nftables.ChainHook) *nftables.Chain {
 		return c.AddChain(&nftables.Chain{Table: t, Name: name, Type: nftables.ChainTypeFilter, Hooknum: at, Priority: nftables.ChainPriorityFilter})
 	}
-	rule := func(chain *nftables.Chain, parts ...clause) {
-		c.AddRule(&nftables.Rule{Table: t, Chain: chain, Exprs: slices.Concat(parts...)})
-	}
-	var (
-		accept                      = clause{&expr.Verdict{Kind: expr.VerdictAccept}}
-		tcp, udp                    = meta(expr.MetaKeyL4PROTO, expr.CmpOpEq, unix.IPPROTO_TCP), meta(expr.MetaKeyL4PROTO, expr.CmpOpEq, unix.IPPROTO_UDP)
-		lo                          = binary.NativeEndian.AppendUint32(nil, loopback)
-		sourcePort, destinationPort = header(expr.PayloadBaseTransportHeader, 0, 2), header(expr.PayloadBaseTransportHeader, 2, 2)
-	)
+	rule := func(chain *nftables.Chain, parts ...clause) { addRule(c, chain, parts...) }
+	tcp, udp := meta(expr.MetaKeyL4PROTO, expr.CmpOpEq, unix.IPPROTO_TCP), meta(expr.MetaKeyL4PROTO, expr.CmpOpEq, unix.IPPROTO_UDP)
+	lo := binary.NativeEndian.AppendUint32(nil, loopback)
 	input, output := hook("input", nftables.ChainHookInput), hook("output", nftables.ChainHookOutput)
 	closed := c.AddChain(&nftables.Chain{Table: t, Name: "closed"})
 
@@ -89,7 +97,7 @@ func addRules(c *nftables.Conn, t *nftables.Table, all []*family) {
 		rule(input, is, tcp, ignore)
 		rule(input, is, udp, quicInitial(), ignore)
 		rule(input, is, in(f.ports, destination, protocol, destinationPort), accept)
-		rule(input, is, in(f.vips, destination), clause{&expr.Verdict{Kind: expr.VerdictGoto, Chain: closed.Name}})
+		rule(input, is, in(f.vips, destination), goTo(closed))
 
 		rule(output, is, in(f.ports, source, protocol, sourcePort), accept)
 		rule(output, is, in(f.allPorts, source, protocol), accept)
@@ -105,6 +113,9 @@ func addRules(c *nftables.Conn, t *nftables.Table, all []*family) {
 	// Clients get the same answer as from a port on which nothing listens.
 	rule(closed, tcp, clause{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}})
 	rule(closed, clause{&expr.Reject{Type: unix.NFT_REJECT_ICMPX_UNREACH, Code: unix.NFT_REJECT_ICMPX_PORT_UNREACH}})
+	if nat != natNone {
+		addNATRules(c, t, all, closed, nat)
+	}
 }
 
 // first is the first of the registers, which have four bytes each.

@@ -3,6 +3,7 @@ package portfilter
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -46,10 +47,20 @@ func writeTable(name string, want *content) error {
 	if err != nil {
 		return err
 	}
-	if present != nil && commit(name, want, true) == nil {
+	write := func(nat natMode) error {
+		if present != nil && commit(name, want, nat, true) == nil {
+			return nil
+		}
+		return commit(name, want, nat, false)
+	}
+	natErr := write(want.nat)
+	if natErr == nil {
 		return nil
 	}
-	return commit(name, want, false)
+	if err := write(natNone); err != nil || want.nat != natPin {
+		return err
+	}
+	return fmt.Errorf("published ports of containers stay open on the VIPs; closing them needs Linux 5.2 and nft_nat: %w", natErr)
 }
 
 func connect() (*nftables.Conn, error) {
@@ -78,7 +89,7 @@ func ignore(name string, vips []netip.Addr, d time.Duration) error {
 
 // commit writes a table. An update touches only the elements that differ, so that packets for the other ports always
 // find theirs, and replies to datagrams that were sent before still pass.
-func commit(name string, want *content, update bool) error {
+func commit(name string, want *content, nat natMode, update bool) error {
 	c, err := connect()
 	if err != nil {
 		return err
@@ -101,7 +112,7 @@ func commit(name string, want *content, update bool) error {
 			return err
 		}
 	}
-	addRules(c, t, all)
+	addRules(c, t, all, nat)
 	return c.Flush()
 }
 
