@@ -62,7 +62,7 @@ func (q *QUIC) Cluster() route.Cluster {
 		if i := slices.IndexFunc(live, func(m member.Member) bool { return m.Name == v.Name }); i >= 0 {
 			p.Alive, p.Draining, p.Heartbeat = live[i].Alive, live[i].Draining, live[i].LastSeen
 		}
-		p.KernelSilent = q.Steering.FellSilent(p.Tunnel.Addr())
+		p.KernelSilent, p.KernelMissed = q.Steering.FellSilent(p.Tunnel.Addr())
 		c.Peers = append(c.Peers, p)
 	}
 	return c

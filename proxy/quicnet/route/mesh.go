@@ -31,6 +31,7 @@ type Peer struct {
 	// KernelSilent says that it has stopped answering the probes of kernel steering, which the kernel of a frozen or
 	// dead process still answers. It is false if one of the two nodes does not steer.
 	KernelSilent bool
+	KernelMissed bool // It has answered earlier probes, but not the last two.
 }
 
 // Port is a UDP socket of this process.

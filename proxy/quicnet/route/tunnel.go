@@ -206,7 +206,8 @@ func (p *peer) hasAcknowledged() bool {
 func (p *peer) judge(company, paused bool) verdict {
 	p.mu.Lock()
 	s := p.signs
-	s.company, s.paused, s.listed, s.gone = company, paused, p.Alive, p.KernelSilent
+	s.company, s.paused = company, paused
+	s.listed, s.gone, s.doubted = p.Alive, p.KernelSilent, p.KernelMissed
 	v, waiting := p.verdict.next(s), p.waiting
 	if p.verdict, p.signs = v, (signs{}); v.dead {
 		p.forget()

@@ -23,6 +23,7 @@ type signs struct {
 	wanted  bool // A client's packet was forwarded to it.
 	listed  bool // Heartbeats count it as alive.
 	gone    bool // see Peer.KernelSilent
+	doubted bool // see Peer.KernelMissed
 	company bool // Some node has answered, so this one is not isolated.
 	paused  bool // The round began late, so this process may have missed signs.
 }
@@ -58,15 +59,17 @@ func (v verdict) next(s signs) verdict {
 	if v.wanted > 0 || s.wanted {
 		v.wanted++
 	}
-	if v.silent++; s.paused || !s.company && !v.refused {
+	// The kernel of a killed process refuses the tunnel, but answers the probes. If these are lost too, a firewall is refusing.
+	closed := v.refused && !s.doubted
+	if v.silent++; s.paused || !s.company && !closed {
 		v.silent = 0
 	}
 	// A frozen process is silent too, but its port is open and its kernel answers.
-	ended := (v.refused || s.gone) && v.silent >= deadAfter && v.vouched == 0
+	ended := (closed || s.gone) && v.silent >= deadAfter && v.vouched == 0
 	// If the tunnel has never worked, a firewall may be refusing it, and heartbeats reach each node only in turn.
 	v.dead = ended && v.wanted >= holdFor && (v.known || !s.listed)
 	// An earlier refusal may have come from the node's firewall while it was reloaded.
-	v.killed = ended && s.refused && v.known
+	v.killed = ended && closed && s.refused && v.known
 	return v
 }
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// Each word is a round: acked, heard, vouched, refused, wanted, listed, gone, company, paused. "!" marks the rounds after which the node is dead,
-// and "+" those after which it counts as killed.
+// Each word is a round: acked, heard, vouched, refused, wanted, listed, gone, doubted, company, paused.
+// "!" marks the rounds after which the node is dead, and "+" those after which it counts as killed.
 func TestVerdict(t *testing.T) {
 	for name, rounds := range map[string]string{
 		"a killed process refuses once":          "a rw w w w w! w!",
@@ -21,6 +21,8 @@ func TestVerdict(t *testing.T) {
 		"a frozen process has an open port":      "ac cw cw cw cw cw cw cw cw",
 		"a firewall refuses the tunnel":          "rwl rwl rwl rwl rwl rwl rwl rwl",
 		"a firewall begins to refuse it":         "a rw rw rwh rw rw rw rwh rw rw",
+		"a firewall refuses all of both nodes":   "a rw rwd rwd rwd rwdg rwdg rwdg rwdg",
+		"a partition by refusal spares the idle": "ac cr crd crd crd crdg crdg crdg",
 		"it was dead before this process began":  "rw w w w w!",
 		"beacons cross a partition":              "ac cw cw cwh cgw cgw cgw cgw cgwh cgw",
 		"another node hears it":                  "ac cw cw cw cgwv cgwv cgw cgwv cgw cgw!",
@@ -36,7 +38,7 @@ func TestVerdict(t *testing.T) {
 			has := func(letter string) bool { return strings.Contains(word, letter) }
 			v = v.next(signs{
 				acked: has("a"), heard: has("h"), vouched: has("v"), refused: has("r"), wanted: has("w"),
-				listed: has("l"), gone: has("g"), company: has("c"), paused: has("p"),
+				listed: has("l"), gone: has("g"), doubted: has("d"), company: has("c"), paused: has("p"),
 			})
 			if v.dead != has("!") || v.killed != has("+") {
 				t.Errorf("%s: after round %d, dead = %v and killed = %v", name, i+1, v.dead, v.killed)

@@ -100,6 +100,9 @@ func (r reach) doubtful() bool { return r.works && r.lost > 0 }
 // fellSilent reports whether the node has answered probes before, but none of the last four.
 func (r reach) fellSilent() bool { return r.proven && r.lost >= 4 }
 
+// missed is like fellSilent, but two lost probes are enough.
+func (r reach) missed() bool { return r.proven && r.lost >= 2 }
+
 // calm reports whether the node works, and has answered each probe but perhaps the last.
 func (r reach) calm() bool { return r.works && r.lost == 0 && r.bigLost == 0 && !r.unseen }
 

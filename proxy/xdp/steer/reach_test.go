@@ -172,6 +172,9 @@ func TestOnlyANodeThatHasAnsweredFallsSilent(t *testing.T) {
 			if want := answers && i >= 7; r.fellSilent() != want {
 				t.Errorf("answers: %v, probe %d: fellSilent = %v", answers, number, !want)
 			}
+			if want := answers && i >= 5; r.missed() != want {
+				t.Errorf("answers: %v, probe %d: missed = %v", answers, number, !want)
+			}
 		}
 	}
 }

@@ -121,12 +121,15 @@ func (s *Steering) Whole() bool {
 	return s.state.on && !slices.ContainsFunc(s.state.table.alive(), func(slot int) bool { return !s.state.reach[slot].works })
 }
 
-// FellSilent reports whether the kernel of the node at an address has stopped answering probes.
-func (s *Steering) FellSilent(address netip.Addr) bool {
+// FellSilent reports whether the kernel of the node at an address has stopped answering probes, and whether it has missed the last two.
+func (s *Steering) FellSilent(address netip.Addr) (silent, missed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	slot := slices.IndexFunc(s.state.table.Nodes, func(n Node) bool { return n.Address == address })
-	return s.state.on && slot >= 0 && s.state.reach[slot].fellSilent()
+	if !s.state.on || slot < 0 {
+		return false, false
+	}
+	return s.state.reach[slot].fellSilent(), s.state.reach[slot].missed()
 }
 
 // Changes returns a channel that is closed when the result of Status changes,
