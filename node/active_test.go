@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -50,34 +49,27 @@ func TestAllNodesKeepTheActiveServer(t *testing.T) {
 	down[0].Store(false)
 	await("b", 2, all...)
 
-	// A node that starts alone uses the server on its disk, and does not fail over.
-	for _, name := range all {
-		c.stops[name]()
-	}
-	c.start(t, "n2")
-	await("b", 2, "n2")
-	down[1].Store(true)
-	await("", 1, "n2")
-	down[1].Store(false)
-	await("b", 2, "n2")
-
-	// The other members do not answer, but may be running. They may have failed over.
-	var silent []net.Listener
-	for _, name := range []string{"n1", "n3"} {
-		l, err := net.Listen("tcp", c.nodes[name].config.Address)
-		if err != nil {
-			t.Fatal(err)
-		}
-		silent = append(silent, l)
-	}
+	// The other members refuse connections, as a firewall may do for nodes that have failed over.
+	c.stops["n1"]()
+	c.stops["n3"]()
 	await("", 2, "n2")
 	if warning := c.nodes["n2"].proxy.Summary().Pools[0].Warning; !strings.Contains(warning, "no contact with a leader") {
 		t.Errorf("the warning is %q", warning)
 	}
-	for _, l := range silent {
-		_ = l.Close()
-	}
 
+	// Two nodes that cannot elect a leader, as with full disks, confirm the active server to each other.
+	c.stops["n2"]()
+	for _, name := range []string{"n1", "n2"} {
+		c.start(t, name, "standing") // Until that task has run, a node does not vote.
+	}
+	await("b", 2, "n1", "n2")
+	if leader, _ := c.nodes["n2"].store.Leader(); leader != "" {
+		t.Errorf("%s leads", leader)
+	}
+	c.stops["n1"]()
+	c.stops["n2"]()
+
+	c.start(t, "n2")
 	c.start(t, "n3")
 	await("b", 2, "n2", "n3")
 	down[1].Store(true)

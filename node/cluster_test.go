@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -143,8 +144,8 @@ func (c *trio) join(t *testing.T, j setup.Joining) {
 	})
 }
 
-// start runs a node but for its part on the loopback interface.
-func (c *trio) start(t *testing.T, name string) {
+// start runs a node but for its part on the loopback interface, and the tasks named in without.
+func (c *trio) start(t *testing.T, name string, without ...string) {
 	t.Helper()
 	log := &syncBuffer{}
 	n, err := New(Options{Dir: c.dirs[name], Logger: slog.New(slog.NewTextHandler(log, nil))})
@@ -156,6 +157,9 @@ func (c *trio) start(t *testing.T, name string) {
 	for _, part := range append([]task{
 		{"proxy", n.proxy.Run}, {"reconciler", n.reconciler.Run}, {"speaker", n.speaker.Run},
 	}, n.controlTasks()...) {
+		if slices.Contains(without, part.name) {
+			continue
+		}
 		group.Go(func() {
 			if err := part.run(ctx); err != nil && ctx.Err() == nil {
 				t.Errorf("%s of %s ended with %v", part.name, name, err)

@@ -149,6 +149,8 @@ func (s fakeCluster) State() fsm.State {
 	return s.state
 }
 
+func (s fakeCluster) Confirms(fsm.ActiveClaim) bool { return false }
+
 func (s fakeCluster) ReadIndex(context.Context) (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

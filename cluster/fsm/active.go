@@ -1,8 +1,12 @@
 package fsm
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"maps"
+	"slices"
+	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/config"
 )
@@ -56,4 +60,41 @@ func (d Desired) activeIn(c config.Config) map[string]string {
 		return nil
 	}
 	return active
+}
+
+// ActiveClaim says that the active servers are still those of a revision. A node without a leader asks the voters to confirm it.
+type ActiveClaim struct {
+	Revision uint64
+	Digest   string   // the ActiveDigest of that revision
+	Voters   []string // sorted; the quorums of other voters need not overlap with theirs
+}
+
+// ActiveDigest is the same for two states if they send the clients of all pools with balance active_passive to the same servers.
+// Nodes of different releases compare it, so its input must stay the same.
+func (d Desired) ActiveDigest() string {
+	var lines []string
+	add := func(c config.Config, canary string) {
+		for i := range c.Pools {
+			p := &c.Pools[i]
+			if p.Balance != config.BalanceActivePassive {
+				continue
+			}
+			active, address := d.Active[p.Name], ""
+			for _, s := range p.AllServers() {
+				if s.Name == active {
+					address = string(s.Address)
+				}
+			}
+			lines = append(lines, fmt.Sprintf("%q %q %q %q", p.Name, canary, active, address))
+		}
+	}
+	add(d.Snapshot.Config, "")
+	for _, t := range d.Trials() {
+		if part, err := t.Part(d.Snapshot.Config); err == nil { // Otherwise, no node runs the trial.
+			add(part, t.Canary)
+		}
+	}
+	slices.Sort(lines)
+	sum := sha256.Sum256([]byte(strings.Join(slices.Compact(lines), "\n")))
+	return hex.EncodeToString(sum[:])
 }

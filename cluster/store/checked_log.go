@@ -29,6 +29,7 @@ type checkedLog struct {
 	// released is true once the file is closed. Errors from it are then no sign of damage.
 	released atomic.Bool
 	newest   newestConfiguration
+	outlook  outlookCache
 	hang     hang
 	idle     *idlePacer
 	setTook  atomic.Int64 // The last successful write of a term or a vote took this many nanoseconds.

@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/fsm"
@@ -36,6 +35,7 @@ type activeCluster interface {
 // activePeers lists the methods of api.Server that the Activator uses.
 type activePeers interface {
 	Current(context.Context) bool
+	MemberConfirms(ctx context.Context, name, address string, claim fsm.ActiveClaim) bool
 	AwaitMember(ctx context.Context, name, address string, revision uint64) error
 }
 
@@ -68,8 +68,8 @@ func (a *Activator) Run(ctx context.Context) error {
 	defer a.Enforcer.Decide(false)
 	var calls sync.WaitGroup
 	defer calls.Wait()
-	var renewing, awaiting, storing call
-	results := make(chan func(), 3) // one for each call
+	var renewing, polling, awaiting, storing call
+	results := make(chan func(), 4) // one for each call
 	// start runs work, and then its result on this goroutine. The result returns the pause before the next start.
 	start := func(e *call, work func(context.Context) func() time.Duration) {
 		if e.busy || time.Now().Before(e.next) {
@@ -104,10 +104,18 @@ func (a *Activator) Run(ctx context.Context) error {
 		var retry <-chan time.Time
 		if len(pools) > 0 {
 			retry = time.After(retryActive)
-			holds := ledger.Holds(now)
-			start(&renewing, func(ctx context.Context) func() time.Duration { return a.renew(ctx, ledger, holds) })
+			members := a.Cluster.Voters()
+			ledger.SetMembers(namesOf(members), now)
+			start(&renewing, func(ctx context.Context) func() time.Duration { return renew(ctx, ledger, a.current) })
+			if ledger.Overdue(now) {
+				claim := fsm.ActiveClaim{Revision: state.revision, Digest: state.digest, Voters: store.Voting(members)}
+				// The only member keeps its lease even if its log has failed.
+				alone := ledger.Holds(now) && slices.Equal(namesOf(members), []string{a.Self})
+				confirmed := func(ctx context.Context) bool { return alone || a.poll(ctx, members, claim) }
+				start(&polling, func(ctx context.Context) func() time.Duration { return renew(ctx, ledger, confirmed) })
+			}
 			if revision := ledger.Awaited(now); revision > 0 {
-				start(&awaiting, func(ctx context.Context) func() time.Duration { return a.await(ctx, ledger, revision) })
+				start(&awaiting, func(ctx context.Context) func() time.Duration { return a.await(ctx, ledger, members, revision) })
 			}
 			if due := a.failovers(state, pools); len(due) > 0 {
 				start(&storing, func(ctx context.Context) func() time.Duration { return a.store(ctx, due) })
@@ -125,21 +133,21 @@ func (a *Activator) Run(ctx context.Context) error {
 	}
 }
 
-// renew asks for a new term of the lease.
-func (a *Activator) renew(ctx context.Context, ledger *Ledger, holds bool) func() time.Duration {
+func namesOf(members []store.Voter) (names []string) {
+	for _, m := range members {
+		names = append(names, m.Name)
+	}
+	return names
+}
+
+// renew starts a new term of the lease if the active servers are confirmed.
+func renew(ctx context.Context, ledger *Ledger, confirmed func(context.Context) bool) func() time.Duration {
 	asked := Now()
-	led := a.current(ctx)
-	renewed := led
-	if leader, _ := a.Cluster.Leader(); !led && leader == "" {
-		voters := a.Cluster.Voters()
-		running := a.countOthers(voters, func(v store.Voter) bool { return !stopped(ctx, v.Address) })
-		renewed = Unopposed(holds, running, len(voters))
+	if !confirmed(ctx) {
+		return func() time.Duration { return retryActive }
 	}
 	return func() time.Duration {
-		if !renewed {
-			return retryActive
-		}
-		ledger.Renew(asked, Now(), led)
+		ledger.Renew(asked, Now())
 		return renewLeaseEvery - retryActive
 	}
 }
@@ -160,13 +168,20 @@ func (a *Activator) current(ctx context.Context) bool {
 	}
 }
 
-// await waits until the other nodes have applied a revision.
-func (a *Activator) await(ctx context.Context, ledger *Ledger, revision uint64) func() time.Duration {
-	asked, voters := Now(), a.Cluster.Voters()
-	behind := a.countOthers(voters, func(v store.Voter) bool {
-		return !stopped(ctx, v.Address) && a.Peers.AwaitMember(ctx, v.Name, v.Address, revision) != nil
+// poll asks the voters to confirm a claim. It needs no leader, which a cluster with full disks cannot elect.
+func (a *Activator) poll(ctx context.Context, members []store.Voter, claim fsm.ActiveClaim) bool {
+	return atLeast(ctx, witnessesOf(len(claim.Voters)), members, func(ctx context.Context, m store.Voter) bool {
+		return m.Voting && a.Peers.MemberConfirms(ctx, m.Name, m.Address, claim)
 	})
-	if behind > 0 || len(voters) == 0 {
+}
+
+// await waits until the other nodes have applied a revision.
+func (a *Activator) await(ctx context.Context, ledger *Ledger, members []store.Voter, revision uint64) func() time.Duration {
+	asked := Now()
+	applied := atLeast(ctx, max(1, len(members)), members, func(ctx context.Context, m store.Voter) bool {
+		return m.Name == a.Self || a.Peers.AwaitMember(ctx, m.Name, m.Address, revision) == nil
+	})
+	if !applied {
 		return func() time.Duration { return retryActive }
 	}
 	tasks.Sleep(ctx, Settle)
@@ -176,31 +191,21 @@ func (a *Activator) await(ctx context.Context, ledger *Ledger, revision uint64) 
 	}
 }
 
-// countOthers asks about all other members at the same time, and returns for how many the answer is true.
-func (a *Activator) countOthers(members []store.Voter, ask func(store.Voter) bool) int {
+// atLeast asks all members at the same time, and reports whether n of them say yes. Once they have, it cancels the other questions.
+func atLeast(ctx context.Context, n int, members []store.Voter, ask func(context.Context, store.Voter) bool) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	var count atomic.Int64
 	var group sync.WaitGroup
 	for _, m := range members {
 		group.Go(func() {
-			if m.Name != a.Self && ask(m) {
-				count.Add(1)
+			if ask(ctx, m) && count.Add(1) == int64(n) {
+				cancel()
 			}
 		})
 	}
 	group.Wait()
-	return int(count.Load())
-}
-
-// stopped reports whether a member's machine says that nothing listens on its control port. Silence proves nothing: the
-// member may be serving on the other side of a partition.
-func stopped(ctx context.Context, address string) bool {
-	ctx, cancel := context.WithTimeout(ctx, askLimit/3)
-	defer cancel()
-	c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-	if err == nil {
-		_ = c.Close()
-	}
-	return errors.Is(err, syscall.ECONNREFUSED)
+	return count.Load() >= int64(n)
 }
 
 // failovers returns the changes of active servers that this node has to store.

@@ -2,21 +2,23 @@
 //
 // The leader stores the active server in the log. A node uses it under two conditions:
 //
-//   - The node holds a lease: within the last [Term], it has learned that its state is current, or that no quorum can
-//     exist that could change it. Otherwise, it closes the pool's connections.
-//   - No other node uses an earlier server: each has applied the change or is not running, or a Term has passed.
+//   - The node holds a lease: within the last [Term], the leader or enough voters have confirmed its active servers.
+//     Otherwise, it closes the pool's connections.
+//   - No other node uses an earlier server: each has said that it has applied the change, or a Term has passed.
 //
+// Only authenticated answers count. A refused connection proves nothing, since a firewall can refuse for a node that still serves.
 // Each node measures these times on its own clock. [Ledger] decides, and [Enforcer] passes the result to the proxy.
 package mandate
 
 import (
+	"slices"
 	"time"
 
 	"github.com/pharos-lb/pharos/proxy/pool"
 )
 
 // Term is how long a lease lasts. It outlasts an election and the pause of the control plane in an upgrade. A failover
-// takes this much longer while a member is unreachable.
+// takes this much longer while a member is stopped or unreachable.
 const Term = 5 * time.Second
 
 // margin is the time in which a node closes its connections after the end of its lease.
@@ -30,10 +32,12 @@ type Lease struct {
 
 // Ledger has what a node has learned about the active servers. It does no I/O.
 type Ledger struct {
-	entries map[string]entry
-	until   time.Duration
-	held    bool          // until is the end of a lease, and not of the wait for the first one
-	led     time.Duration // A leader has confirmed the state of this time.
+	entries   map[string]entry
+	until     time.Duration
+	held      bool          // until is the end of a lease, and not of the wait for the first one
+	confirmed time.Duration // The active servers were still the cluster's at this time.
+	members   []string
+	unasked   time.Duration // Until this time, a node that is no longer a member may have a lease.
 }
 
 type entry struct {
@@ -75,7 +79,7 @@ func (b *Ledger) Agree(agreed map[string]pool.Mandate, revision uint64, now time
 		if e.revision == 0 {
 			e.since, e.revision = now, revision
 		}
-		if e.Right == pool.Pending && b.Holds(now) && (e.Server == "" || b.led >= e.since+Term+margin) {
+		if e.Right == pool.Pending && b.Holds(now) && (e.Server == "" || b.confirmed >= e.since+Term+margin) {
 			e.Right = pool.Granted
 		}
 		entries[name] = e
@@ -86,8 +90,11 @@ func (b *Ledger) Agree(agreed map[string]pool.Mandate, revision uint64, now time
 // Holds reports whether the node has a lease.
 func (b *Ledger) Holds(now time.Duration) bool { return b.held && now < b.until }
 
-// Renew starts a new term at the time when the node asked. led means that a leader has answered.
-func (b *Ledger) Renew(asked, now time.Duration, led bool) {
+// Overdue reports whether the leader has missed a renewal, so that the node has to ask the voters.
+func (b *Ledger) Overdue(now time.Duration) bool { return !b.Holds(now + Term - 2*renewLeaseEvery) }
+
+// Renew starts a new term at the time when the node asked for the confirmation that it has now.
+func (b *Ledger) Renew(asked, now time.Duration) {
 	if !b.Holds(now) { // The cluster may have had any other server meanwhile.
 		for name, e := range b.entries {
 			if e.Right != pool.Alone {
@@ -95,23 +102,29 @@ func (b *Ledger) Renew(asked, now time.Duration, led bool) {
 			}
 		}
 	}
-	b.until, b.held = asked+Term, true
-	if led {
-		b.led = asked
+	b.confirmed = max(b.confirmed, asked) // Answers may overtake each other.
+	b.until, b.held = b.confirmed+Term, true
+}
+
+// SetMembers records the members whom the node asks whether they have applied a revision.
+func (b *Ledger) SetMembers(names []string, now time.Duration) {
+	if slices.ContainsFunc(b.members, func(name string) bool { return !slices.Contains(names, name) }) {
+		b.unasked = now + Term + margin
 	}
+	b.members = names
 }
 
 // Awaited returns the revision that the other nodes have to apply, or 0 if no pool waits for that.
 func (b *Ledger) Awaited(now time.Duration) (revision uint64) {
 	for _, e := range b.entries {
-		if e.Right == pool.Pending && b.Holds(now) {
+		if e.Right == pool.Pending && b.Holds(now) && now >= b.unasked {
 			revision = max(revision, e.revision)
 		}
 	}
 	return revision
 }
 
-// Applied records that all other nodes have applied a revision, or are not running. The node asked them at that time.
+// Applied records that all other nodes have applied a revision. The node asked them at that time.
 func (b *Ledger) Applied(revision uint64, asked time.Duration) {
 	for name, e := range b.entries {
 		if e.Right == pool.Pending && b.held && e.revision != 0 && e.revision <= revision && e.since <= asked {
@@ -130,9 +143,5 @@ func (b *Ledger) Lease() Lease {
 	return l
 }
 
-// Unopposed reports whether a node without a leader may renew its lease. running is the number of other voters that may be
-// running. While they are no quorum, nobody can fail over. But a node whose lease has ended may have missed
-// a failover, which any other node may know of.
-func Unopposed(holds bool, running, voters int) bool {
-	return voters > 0 && (running == 0 || holds && running <= voters/2)
-}
+// witnessesOf returns how many of these voters must confirm a claim, so that the others are no quorum.
+func witnessesOf(voters int) int { return max(1, (voters+1)/2) }

@@ -9,9 +9,9 @@ import (
 	"github.com/pharos-lb/pharos/proxy/pool"
 )
 
-// Each step is a word. A letter is the agreed server: a and x have the same address, and A is a at another one. With led or
-// alone, the lease is renewed. With applied, the others have the revision, and with behind, the one before it. A duration
-// passes. =right is what the node may do.
+// Each step is a word. A letter is the agreed server: a and x have the same address, and A is a at another one. With led,
+// the lease is renewed. With applied, the others have the revision, and with behind, the one before it. With removed, a member
+// leaves. A duration passes. =right is what the node may do.
 func TestBook(t *testing.T) {
 	servers := map[string]pool.Mandate{
 		"none": {},
@@ -25,7 +25,8 @@ func TestBook(t *testing.T) {
 		"the first server of a pool is used at once":   "none led a =granted",
 		"a failover waits for the other nodes":         "a led applied b = behind = applied =granted",
 		"an unreachable node is waited for a term":     "a led applied b 3s led = 2s led = 1s led =granted",
-		"only a leader ends that wait":                 "a led applied b 3s alone 3s alone = led =granted",
+		"only a confirmation ends that wait":           "a led applied b 3s led 3s = led =granted",
+		"a removed member may still have a lease":      "a led applied removed b applied = 3s led 3s applied =granted",
 		"a new name is no failover":                    "a led applied x =granted",
 		"a new address is one":                         "a led applied A =",
 		"failovers may have been missed without lease": "a led applied 6s led = applied =granted",
@@ -41,10 +42,13 @@ func TestBook(t *testing.T) {
 				passed, _ := time.ParseDuration(step)
 				now += passed
 				switch step {
-				case "led", "alone":
-					b.Renew(now, now, step == "led")
+				case "led":
+					b.Renew(now, now)
+				case "removed":
+					b.SetMembers([]string{"n1", "n2"}, now)
+					b.SetMembers([]string{"n1"}, now)
 				case "applied":
-					b.Applied(revision, now)
+					b.Applied(b.Awaited(now), now)
 				case "behind":
 					b.Applied(revision-1, now)
 				}
@@ -60,21 +64,10 @@ func TestBook(t *testing.T) {
 	}
 }
 
-func TestUnopposed(t *testing.T) {
-	for name, row := range map[string]struct {
-		holds           bool
-		running, voters int
-		want            bool
-	}{
-		"a cluster of one":                  {false, 0, 1, true},
-		"all others have stopped":           {false, 0, 3, true},
-		"a partition":                       {true, 2, 3, false},
-		"the others are no quorum":          {true, 2, 5, true},
-		"another node may know a failover":  {false, 1, 5, false},
-		"the node does not know its voters": {false, 0, 0, false},
-	} {
-		if got := Unopposed(row.holds, row.running, row.voters); got != row.want {
-			t.Errorf("%s: got %v", name, got)
+func TestWitnessesAreTheFewestThatLeaveNoQuorum(t *testing.T) {
+	for voters := 1; voters <= 9; voters++ {
+		if rest, quorum := voters-witnessesOf(voters), voters/2+1; rest != quorum-1 {
+			t.Errorf("of %d voters, %d need not confirm, and %d are a quorum", voters, rest, quorum)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 // activeState is what a state of the cluster says about the pools with balance active_passive.
 type activeState struct {
 	revision uint64
+	digest   string // see fsm.Desired.ActiveDigest
 	pools    map[string]activePool
 }
 
@@ -25,7 +26,7 @@ type activePool struct {
 
 // activeStateOf reads a state. A trial on one node changes nothing about a pool that the other nodes use too.
 func activeStateOf(d fsm.Desired) activeState {
-	s := activeState{revision: d.Revision, pools: activePools(d)}
+	s := activeState{revision: d.Revision, digest: d.ActiveDigest(), pools: activePools(d)}
 	for _, t := range d.Trials() {
 		part, err := t.Part(d.Snapshot.Config)
 		if err != nil {

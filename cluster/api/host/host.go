@@ -54,6 +54,8 @@ type Cluster interface {
 	// those of Submit.
 	ReadIndex(ctx context.Context) (uint64, error)
 	Has(index uint64) bool
+	// Confirms says whether this node's log supports a claim: see store.Store.
+	Confirms(fsm.ActiveClaim) bool
 	// Replayed says whether State includes all that was in this node's log when the node
 	// started.
 	Replayed() bool

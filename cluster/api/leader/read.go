@@ -124,6 +124,22 @@ func (s *Service) tellIndex(ctx context.Context) error {
 // false if there is no leader, or if ctx ends first.
 func (s *Service) Current(ctx context.Context) bool { return s.Behind(ctx, 0) == "" }
 
+// MemberConfirms asks a member whether its log supports a claim. Without an answer, it reports false.
+func (s *Service) MemberConfirms(ctx context.Context, name, address string, claim fsm.ActiveClaim) bool {
+	if name == s.Identity.Name() {
+		return s.Cluster.Confirms(claim)
+	}
+	conn, err := s.Peers.Ready(ctx, name, address)
+	if err != nil {
+		return false
+	}
+	answer, err := pharosv1.NewPeerClient(conn).WaitApplied(ctx, &pharosv1.WaitAppliedRequest{
+		Revision: 1, // The previous release ignores the claim, and confirms nothing. 0 would ask it for the leader's read index.
+		Claim:    &pharosv1.ActiveClaim{Revision: claim.Revision, Digest: claim.Digest, Voters: claim.Voters},
+	})
+	return err == nil && answer.GetConfirmed()
+}
+
 // AwaitCurrent waits until this node knows all that the cluster has committed, for at most the time LeaderWait.
 func (s *Service) AwaitCurrent(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.LeaderWait)
@@ -174,6 +190,10 @@ func (s *Service) CaughtUp(ctx context.Context) bool {
 // has a special meaning: it asks the leader up to which index the log is committed. See
 // committedIndex.
 func (s *Service) WaitApplied(ctx context.Context, request *pharosv1.WaitAppliedRequest) (*pharosv1.WaitAppliedResponse, error) {
+	if c := request.GetClaim(); c != nil {
+		claim := fsm.ActiveClaim{Revision: c.GetRevision(), Digest: c.GetDigest(), Voters: c.GetVoters()}
+		return &pharosv1.WaitAppliedResponse{Confirmed: s.Cluster.Confirms(claim)}, nil
+	}
 	if request.GetRevision() == 0 {
 		if err := s.tellIndex(ctx); err != nil {
 			return nil, err

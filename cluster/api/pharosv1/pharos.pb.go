@@ -9586,6 +9586,7 @@ func (x *UnhealthyServer) GetReason() string {
 type WaitAppliedRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Revision      uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	Claim         *ActiveClaim           `protobuf:"bytes,3,opt,name=claim,proto3" json:"claim,omitempty"` // If it is set, the node does not wait, but says whether its log confirms the claim.
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9627,19 +9628,88 @@ func (x *WaitAppliedRequest) GetRevision() uint64 {
 	return 0
 }
 
+func (x *WaitAppliedRequest) GetClaim() *ActiveClaim {
+	if x != nil {
+		return x.Claim
+	}
+	return nil
+}
+
+// ActiveClaim says that the active servers of all active_passive pools are still those of a revision.
+type ActiveClaim struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	Digest        string                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	Voters        []string               `protobuf:"bytes,3,rep,name=voters,proto3" json:"voters,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActiveClaim) Reset() {
+	*x = ActiveClaim{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActiveClaim) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActiveClaim) ProtoMessage() {}
+
+func (x *ActiveClaim) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActiveClaim.ProtoReflect.Descriptor instead.
+func (*ActiveClaim) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{127}
+}
+
+func (x *ActiveClaim) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *ActiveClaim) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *ActiveClaim) GetVoters() []string {
+	if x != nil {
+		return x.Voters
+	}
+	return nil
+}
+
 type WaitAppliedResponse struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ApplyError      string                 `protobuf:"bytes,2,opt,name=apply_error,json=applyError,proto3" json:"apply_error,omitempty"`
 	AppliedRevision uint64                 `protobuf:"varint,3,opt,name=applied_revision,json=appliedRevision,proto3" json:"applied_revision,omitempty"`
 	OwnerErrors     map[string]string      `protobuf:"bytes,4,rep,name=owner_errors,json=ownerErrors,proto3" json:"owner_errors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`          // why the node runs the revision without the parts of these owners
 	ListenerErrors  map[string]string      `protobuf:"bytes,5,rep,name=listener_errors,json=listenerErrors,proto3" json:"listener_errors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // why it leaves out these listeners of Kubernetes Services
+	Confirmed       bool                   `protobuf:"varint,6,opt,name=confirmed,proto3" json:"confirmed,omitempty"`                                                                                                          // the answer to a claim
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *WaitAppliedResponse) Reset() {
 	*x = WaitAppliedResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9651,7 +9721,7 @@ func (x *WaitAppliedResponse) String() string {
 func (*WaitAppliedResponse) ProtoMessage() {}
 
 func (x *WaitAppliedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9664,7 +9734,7 @@ func (x *WaitAppliedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitAppliedResponse.ProtoReflect.Descriptor instead.
 func (*WaitAppliedResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{127}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *WaitAppliedResponse) GetApplyError() string {
@@ -9695,6 +9765,13 @@ func (x *WaitAppliedResponse) GetListenerErrors() map[string]string {
 	return nil
 }
 
+func (x *WaitAppliedResponse) GetConfirmed() bool {
+	if x != nil {
+		return x.Confirmed
+	}
+	return false
+}
+
 type SubmitRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Command       []byte                 `protobuf:"bytes,1,opt,name=command,proto3" json:"command,omitempty"` // cluster/fsm's encoding
@@ -9704,7 +9781,7 @@ type SubmitRequest struct {
 
 func (x *SubmitRequest) Reset() {
 	*x = SubmitRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9716,7 +9793,7 @@ func (x *SubmitRequest) String() string {
 func (*SubmitRequest) ProtoMessage() {}
 
 func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9729,7 +9806,7 @@ func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitRequest.ProtoReflect.Descriptor instead.
 func (*SubmitRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{128}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *SubmitRequest) GetCommand() []byte {
@@ -9749,7 +9826,7 @@ type SubmitResponse struct {
 
 func (x *SubmitResponse) Reset() {
 	*x = SubmitResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9761,7 +9838,7 @@ func (x *SubmitResponse) String() string {
 func (*SubmitResponse) ProtoMessage() {}
 
 func (x *SubmitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9774,7 +9851,7 @@ func (x *SubmitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitResponse.ProtoReflect.Descriptor instead.
 func (*SubmitResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{129}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *SubmitResponse) GetIndex() uint64 {
@@ -9799,7 +9876,7 @@ type BuildRequest struct {
 
 func (x *BuildRequest) Reset() {
 	*x = BuildRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9811,7 +9888,7 @@ func (x *BuildRequest) String() string {
 func (*BuildRequest) ProtoMessage() {}
 
 func (x *BuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9824,7 +9901,7 @@ func (x *BuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildRequest.ProtoReflect.Descriptor instead.
 func (*BuildRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{130}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{131}
 }
 
 type BuildResponse struct {
@@ -9836,7 +9913,7 @@ type BuildResponse struct {
 
 func (x *BuildResponse) Reset() {
 	*x = BuildResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9848,7 +9925,7 @@ func (x *BuildResponse) String() string {
 func (*BuildResponse) ProtoMessage() {}
 
 func (x *BuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9861,7 +9938,7 @@ func (x *BuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildResponse.ProtoReflect.Descriptor instead.
 func (*BuildResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{131}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *BuildResponse) GetReads() []string {
@@ -9881,7 +9958,7 @@ type StandingRequest struct {
 
 func (x *StandingRequest) Reset() {
 	*x = StandingRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9893,7 +9970,7 @@ func (x *StandingRequest) String() string {
 func (*StandingRequest) ProtoMessage() {}
 
 func (x *StandingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9906,7 +9983,7 @@ func (x *StandingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingRequest.ProtoReflect.Descriptor instead.
 func (*StandingRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{132}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *StandingRequest) GetTerm() uint64 {
@@ -9936,7 +10013,7 @@ type StandingResponse struct {
 
 func (x *StandingResponse) Reset() {
 	*x = StandingResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9948,7 +10025,7 @@ func (x *StandingResponse) String() string {
 func (*StandingResponse) ProtoMessage() {}
 
 func (x *StandingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9961,7 +10038,7 @@ func (x *StandingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingResponse.ProtoReflect.Descriptor instead.
 func (*StandingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{133}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *StandingResponse) GetLeftBehind() bool {
@@ -9995,7 +10072,7 @@ type KnownCertificates struct {
 
 func (x *KnownCertificates) Reset() {
 	*x = KnownCertificates{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10007,7 +10084,7 @@ func (x *KnownCertificates) String() string {
 func (*KnownCertificates) ProtoMessage() {}
 
 func (x *KnownCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10020,7 +10097,7 @@ func (x *KnownCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownCertificates.ProtoReflect.Descriptor instead.
 func (*KnownCertificates) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{134}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *KnownCertificates) GetNodes() map[string]string {
@@ -10045,7 +10122,7 @@ type ShareCertificatesRequest struct {
 
 func (x *ShareCertificatesRequest) Reset() {
 	*x = ShareCertificatesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10057,7 +10134,7 @@ func (x *ShareCertificatesRequest) String() string {
 func (*ShareCertificatesRequest) ProtoMessage() {}
 
 func (x *ShareCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10070,7 +10147,7 @@ func (x *ShareCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ShareCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{135}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{136}
 }
 
 type ShareCertificatesResponse struct {
@@ -10081,7 +10158,7 @@ type ShareCertificatesResponse struct {
 
 func (x *ShareCertificatesResponse) Reset() {
 	*x = ShareCertificatesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10093,7 +10170,7 @@ func (x *ShareCertificatesResponse) String() string {
 func (*ShareCertificatesResponse) ProtoMessage() {}
 
 func (x *ShareCertificatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10106,7 +10183,7 @@ func (x *ShareCertificatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareCertificatesResponse.ProtoReflect.Descriptor instead.
 func (*ShareCertificatesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{136}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{137}
 }
 
 type VouchRequest struct {
@@ -10120,7 +10197,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10132,7 +10209,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10145,7 +10222,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{137}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *VouchRequest) GetName() string {
@@ -10178,7 +10255,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10190,7 +10267,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10203,7 +10280,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{138}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *VouchResponse) GetMember() bool {
@@ -10224,7 +10301,7 @@ type ExpelRequest struct {
 
 func (x *ExpelRequest) Reset() {
 	*x = ExpelRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10236,7 +10313,7 @@ func (x *ExpelRequest) String() string {
 func (*ExpelRequest) ProtoMessage() {}
 
 func (x *ExpelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10249,7 +10326,7 @@ func (x *ExpelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpelRequest.ProtoReflect.Descriptor instead.
 func (*ExpelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{139}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ExpelRequest) GetName() string {
@@ -10282,7 +10359,7 @@ type ExpelResponse struct {
 
 func (x *ExpelResponse) Reset() {
 	*x = ExpelResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10294,7 +10371,7 @@ func (x *ExpelResponse) String() string {
 func (*ExpelResponse) ProtoMessage() {}
 
 func (x *ExpelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10307,7 +10384,7 @@ func (x *ExpelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpelResponse.ProtoReflect.Descriptor instead.
 func (*ExpelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{140}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ExpelResponse) GetVoteOnly() bool {
@@ -10331,7 +10408,7 @@ type DrillFault struct {
 
 func (x *DrillFault) Reset() {
 	*x = DrillFault{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10343,7 +10420,7 @@ func (x *DrillFault) String() string {
 func (*DrillFault) ProtoMessage() {}
 
 func (x *DrillFault) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10356,7 +10433,7 @@ func (x *DrillFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillFault.ProtoReflect.Descriptor instead.
 func (*DrillFault) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{141}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *DrillFault) GetKind() string {
@@ -10411,7 +10488,7 @@ type BeginDrillRequest struct {
 
 func (x *BeginDrillRequest) Reset() {
 	*x = BeginDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10423,7 +10500,7 @@ func (x *BeginDrillRequest) String() string {
 func (*BeginDrillRequest) ProtoMessage() {}
 
 func (x *BeginDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10436,7 +10513,7 @@ func (x *BeginDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginDrillRequest.ProtoReflect.Descriptor instead.
 func (*BeginDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{142}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *BeginDrillRequest) GetDrill() string {
@@ -10513,7 +10590,7 @@ type BeginDrillResponse struct {
 
 func (x *BeginDrillResponse) Reset() {
 	*x = BeginDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10525,7 +10602,7 @@ func (x *BeginDrillResponse) String() string {
 func (*BeginDrillResponse) ProtoMessage() {}
 
 func (x *BeginDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10538,7 +10615,7 @@ func (x *BeginDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginDrillResponse.ProtoReflect.Descriptor instead.
 func (*BeginDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{143}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *BeginDrillResponse) GetId() string {
@@ -10577,7 +10654,7 @@ type Guard struct {
 
 func (x *Guard) Reset() {
 	*x = Guard{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10589,7 +10666,7 @@ func (x *Guard) String() string {
 func (*Guard) ProtoMessage() {}
 
 func (x *Guard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10602,7 +10679,7 @@ func (x *Guard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guard.ProtoReflect.Descriptor instead.
 func (*Guard) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{144}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *Guard) GetCode() string {
@@ -10657,7 +10734,7 @@ type RenewDrillRequest struct {
 
 func (x *RenewDrillRequest) Reset() {
 	*x = RenewDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10669,7 +10746,7 @@ func (x *RenewDrillRequest) String() string {
 func (*RenewDrillRequest) ProtoMessage() {}
 
 func (x *RenewDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10682,7 +10759,7 @@ func (x *RenewDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDrillRequest.ProtoReflect.Descriptor instead.
 func (*RenewDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{145}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *RenewDrillRequest) GetId() string {
@@ -10708,7 +10785,7 @@ type RenewDrillResponse struct {
 
 func (x *RenewDrillResponse) Reset() {
 	*x = RenewDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10720,7 +10797,7 @@ func (x *RenewDrillResponse) String() string {
 func (*RenewDrillResponse) ProtoMessage() {}
 
 func (x *RenewDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10733,7 +10810,7 @@ func (x *RenewDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDrillResponse.ProtoReflect.Descriptor instead.
 func (*RenewDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{146}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *RenewDrillResponse) GetExpires() *timestamppb.Timestamp {
@@ -10752,7 +10829,7 @@ type EndDrillRequest struct {
 
 func (x *EndDrillRequest) Reset() {
 	*x = EndDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10764,7 +10841,7 @@ func (x *EndDrillRequest) String() string {
 func (*EndDrillRequest) ProtoMessage() {}
 
 func (x *EndDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10777,7 +10854,7 @@ func (x *EndDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndDrillRequest.ProtoReflect.Descriptor instead.
 func (*EndDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{147}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *EndDrillRequest) GetId() string {
@@ -10800,7 +10877,7 @@ type EndDrillResponse struct {
 
 func (x *EndDrillResponse) Reset() {
 	*x = EndDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10812,7 +10889,7 @@ func (x *EndDrillResponse) String() string {
 func (*EndDrillResponse) ProtoMessage() {}
 
 func (x *EndDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10825,7 +10902,7 @@ func (x *EndDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndDrillResponse.ProtoReflect.Descriptor instead.
 func (*EndDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{148}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *EndDrillResponse) GetDrill() string {
@@ -10874,7 +10951,7 @@ type InjectFaultRequest struct {
 
 func (x *InjectFaultRequest) Reset() {
 	*x = InjectFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10886,7 +10963,7 @@ func (x *InjectFaultRequest) String() string {
 func (*InjectFaultRequest) ProtoMessage() {}
 
 func (x *InjectFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10899,7 +10976,7 @@ func (x *InjectFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InjectFaultRequest.ProtoReflect.Descriptor instead.
 func (*InjectFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{149}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *InjectFaultRequest) GetDrill() string {
@@ -10934,7 +11011,7 @@ type RenewFaultRequest struct {
 
 func (x *RenewFaultRequest) Reset() {
 	*x = RenewFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10946,7 +11023,7 @@ func (x *RenewFaultRequest) String() string {
 func (*RenewFaultRequest) ProtoMessage() {}
 
 func (x *RenewFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10959,7 +11036,7 @@ func (x *RenewFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewFaultRequest.ProtoReflect.Descriptor instead.
 func (*RenewFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{150}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *RenewFaultRequest) GetDrill() string {
@@ -10993,7 +11070,7 @@ type RevertFaultRequest struct {
 
 func (x *RevertFaultRequest) Reset() {
 	*x = RevertFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11005,7 +11082,7 @@ func (x *RevertFaultRequest) String() string {
 func (*RevertFaultRequest) ProtoMessage() {}
 
 func (x *RevertFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11018,7 +11095,7 @@ func (x *RevertFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertFaultRequest.ProtoReflect.Descriptor instead.
 func (*RevertFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{151}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *RevertFaultRequest) GetDrill() string {
@@ -11044,7 +11121,7 @@ type ListFaultsRequest struct {
 
 func (x *ListFaultsRequest) Reset() {
 	*x = ListFaultsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11056,7 +11133,7 @@ func (x *ListFaultsRequest) String() string {
 func (*ListFaultsRequest) ProtoMessage() {}
 
 func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11069,7 +11146,7 @@ func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{152}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ListFaultsRequest) GetNode() string {
@@ -11093,7 +11170,7 @@ type ListFaultsResponse struct {
 
 func (x *ListFaultsResponse) Reset() {
 	*x = ListFaultsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11105,7 +11182,7 @@ func (x *ListFaultsResponse) String() string {
 func (*ListFaultsResponse) ProtoMessage() {}
 
 func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11118,7 +11195,7 @@ func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{153}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ListFaultsResponse) GetFaults() []*FaultStatus {
@@ -11186,7 +11263,7 @@ type FaultStatus struct {
 
 func (x *FaultStatus) Reset() {
 	*x = FaultStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11198,7 +11275,7 @@ func (x *FaultStatus) String() string {
 func (*FaultStatus) ProtoMessage() {}
 
 func (x *FaultStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11211,7 +11288,7 @@ func (x *FaultStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FaultStatus.ProtoReflect.Descriptor instead.
 func (*FaultStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{154}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *FaultStatus) GetNode() string {
@@ -11326,7 +11403,7 @@ type NodeFaultRequest struct {
 
 func (x *NodeFaultRequest) Reset() {
 	*x = NodeFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11338,7 +11415,7 @@ func (x *NodeFaultRequest) String() string {
 func (*NodeFaultRequest) ProtoMessage() {}
 
 func (x *NodeFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11351,7 +11428,7 @@ func (x *NodeFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFaultRequest.ProtoReflect.Descriptor instead.
 func (*NodeFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{155}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *NodeFaultRequest) GetInject() *InjectFaultRequest {
@@ -11402,7 +11479,7 @@ type DenyRequest struct {
 
 func (x *DenyRequest) Reset() {
 	*x = DenyRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11414,7 +11491,7 @@ func (x *DenyRequest) String() string {
 func (*DenyRequest) ProtoMessage() {}
 
 func (x *DenyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11427,7 +11504,7 @@ func (x *DenyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyRequest.ProtoReflect.Descriptor instead.
 func (*DenyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{156}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *DenyRequest) GetClients() []string {
@@ -11474,7 +11551,7 @@ type DenyResponse struct {
 
 func (x *DenyResponse) Reset() {
 	*x = DenyResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11486,7 +11563,7 @@ func (x *DenyResponse) String() string {
 func (*DenyResponse) ProtoMessage() {}
 
 func (x *DenyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11499,7 +11576,7 @@ func (x *DenyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyResponse.ProtoReflect.Descriptor instead.
 func (*DenyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{157}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *DenyResponse) GetDenials() []*Denial {
@@ -11518,7 +11595,7 @@ type AllowRequest struct {
 
 func (x *AllowRequest) Reset() {
 	*x = AllowRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11530,7 +11607,7 @@ func (x *AllowRequest) String() string {
 func (*AllowRequest) ProtoMessage() {}
 
 func (x *AllowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11543,7 +11620,7 @@ func (x *AllowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowRequest.ProtoReflect.Descriptor instead.
 func (*AllowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{158}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *AllowRequest) GetClients() []string {
@@ -11562,7 +11639,7 @@ type AllowResponse struct {
 
 func (x *AllowResponse) Reset() {
 	*x = AllowResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11574,7 +11651,7 @@ func (x *AllowResponse) String() string {
 func (*AllowResponse) ProtoMessage() {}
 
 func (x *AllowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11587,7 +11664,7 @@ func (x *AllowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowResponse.ProtoReflect.Descriptor instead.
 func (*AllowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{159}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *AllowResponse) GetEnded() []*Denial {
@@ -11605,7 +11682,7 @@ type ListDeniedRequest struct {
 
 func (x *ListDeniedRequest) Reset() {
 	*x = ListDeniedRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11617,7 +11694,7 @@ func (x *ListDeniedRequest) String() string {
 func (*ListDeniedRequest) ProtoMessage() {}
 
 func (x *ListDeniedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11630,7 +11707,7 @@ func (x *ListDeniedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeniedRequest.ProtoReflect.Descriptor instead.
 func (*ListDeniedRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{160}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{161}
 }
 
 type ListDeniedResponse struct {
@@ -11642,7 +11719,7 @@ type ListDeniedResponse struct {
 
 func (x *ListDeniedResponse) Reset() {
 	*x = ListDeniedResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11654,7 +11731,7 @@ func (x *ListDeniedResponse) String() string {
 func (*ListDeniedResponse) ProtoMessage() {}
 
 func (x *ListDeniedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11667,7 +11744,7 @@ func (x *ListDeniedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeniedResponse.ProtoReflect.Descriptor instead.
 func (*ListDeniedResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{161}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *ListDeniedResponse) GetDenials() []*Denial {
@@ -11692,7 +11769,7 @@ type Denial struct {
 
 func (x *Denial) Reset() {
 	*x = Denial{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11704,7 +11781,7 @@ func (x *Denial) String() string {
 func (*Denial) ProtoMessage() {}
 
 func (x *Denial) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11717,7 +11794,7 @@ func (x *Denial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denial.ProtoReflect.Descriptor instead.
 func (*Denial) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{162}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *Denial) GetClients() string {
@@ -11778,7 +11855,7 @@ type ConnectionsRequest struct {
 
 func (x *ConnectionsRequest) Reset() {
 	*x = ConnectionsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11790,7 +11867,7 @@ func (x *ConnectionsRequest) String() string {
 func (*ConnectionsRequest) ProtoMessage() {}
 
 func (x *ConnectionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11803,7 +11880,7 @@ func (x *ConnectionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionsRequest.ProtoReflect.Descriptor instead.
 func (*ConnectionsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{163}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ConnectionsRequest) GetClient() string {
@@ -11867,7 +11944,7 @@ type ConnectionsResponse struct {
 
 func (x *ConnectionsResponse) Reset() {
 	*x = ConnectionsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11879,7 +11956,7 @@ func (x *ConnectionsResponse) String() string {
 func (*ConnectionsResponse) ProtoMessage() {}
 
 func (x *ConnectionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11892,7 +11969,7 @@ func (x *ConnectionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionsResponse.ProtoReflect.Descriptor instead.
 func (*ConnectionsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{164}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *ConnectionsResponse) GetConnections() []*Connection {
@@ -11950,7 +12027,7 @@ type Connection struct {
 
 func (x *Connection) Reset() {
 	*x = Connection{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11962,7 +12039,7 @@ func (x *Connection) String() string {
 func (*Connection) ProtoMessage() {}
 
 func (x *Connection) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11975,7 +12052,7 @@ func (x *Connection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Connection.ProtoReflect.Descriptor instead.
 func (*Connection) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{165}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *Connection) GetNode() string {
@@ -12110,7 +12187,7 @@ type UnlistedConnections struct {
 
 func (x *UnlistedConnections) Reset() {
 	*x = UnlistedConnections{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12122,7 +12199,7 @@ func (x *UnlistedConnections) String() string {
 func (*UnlistedConnections) ProtoMessage() {}
 
 func (x *UnlistedConnections) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12135,7 +12212,7 @@ func (x *UnlistedConnections) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlistedConnections.ProtoReflect.Descriptor instead.
 func (*UnlistedConnections) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{166}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *UnlistedConnections) GetNode() string {
@@ -12178,7 +12255,7 @@ type TopClientsRequest struct {
 
 func (x *TopClientsRequest) Reset() {
 	*x = TopClientsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12190,7 +12267,7 @@ func (x *TopClientsRequest) String() string {
 func (*TopClientsRequest) ProtoMessage() {}
 
 func (x *TopClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12203,7 +12280,7 @@ func (x *TopClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopClientsRequest.ProtoReflect.Descriptor instead.
 func (*TopClientsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{167}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *TopClientsRequest) GetNode() string {
@@ -12244,7 +12321,7 @@ type TopClientsResponse struct {
 
 func (x *TopClientsResponse) Reset() {
 	*x = TopClientsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12256,7 +12333,7 @@ func (x *TopClientsResponse) String() string {
 func (*TopClientsResponse) ProtoMessage() {}
 
 func (x *TopClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12269,7 +12346,7 @@ func (x *TopClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopClientsResponse.ProtoReflect.Descriptor instead.
 func (*TopClientsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{168}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *TopClientsResponse) GetClients() []*ClientLoad {
@@ -12295,7 +12372,7 @@ type NodeClientsResponse struct {
 
 func (x *NodeClientsResponse) Reset() {
 	*x = NodeClientsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12307,7 +12384,7 @@ func (x *NodeClientsResponse) String() string {
 func (*NodeClientsResponse) ProtoMessage() {}
 
 func (x *NodeClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12320,7 +12397,7 @@ func (x *NodeClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeClientsResponse.ProtoReflect.Descriptor instead.
 func (*NodeClientsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{169}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *NodeClientsResponse) GetClients() []*ClientLoad {
@@ -12345,7 +12422,7 @@ type ClientLoad struct {
 
 func (x *ClientLoad) Reset() {
 	*x = ClientLoad{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12357,7 +12434,7 @@ func (x *ClientLoad) String() string {
 func (*ClientLoad) ProtoMessage() {}
 
 func (x *ClientLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12370,7 +12447,7 @@ func (x *ClientLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientLoad.ProtoReflect.Descriptor instead.
 func (*ClientLoad) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{170}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ClientLoad) GetClient() string {
@@ -12436,7 +12513,7 @@ type ActivityRequest struct {
 
 func (x *ActivityRequest) Reset() {
 	*x = ActivityRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12448,7 +12525,7 @@ func (x *ActivityRequest) String() string {
 func (*ActivityRequest) ProtoMessage() {}
 
 func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12461,7 +12538,7 @@ func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityRequest.ProtoReflect.Descriptor instead.
 func (*ActivityRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{171}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ActivityRequest) GetNode() string {
@@ -12538,7 +12615,7 @@ type ActivityResponse struct {
 
 func (x *ActivityResponse) Reset() {
 	*x = ActivityResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12550,7 +12627,7 @@ func (x *ActivityResponse) String() string {
 func (*ActivityResponse) ProtoMessage() {}
 
 func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12563,7 +12640,7 @@ func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityResponse.ProtoReflect.Descriptor instead.
 func (*ActivityResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{172}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *ActivityResponse) GetActivities() []*Activity {
@@ -12602,7 +12679,7 @@ type Activity struct {
 
 func (x *Activity) Reset() {
 	*x = Activity{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12614,7 +12691,7 @@ func (x *Activity) String() string {
 func (*Activity) ProtoMessage() {}
 
 func (x *Activity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12627,7 +12704,7 @@ func (x *Activity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Activity.ProtoReflect.Descriptor instead.
 func (*Activity) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{173}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *Activity) GetName() string {
@@ -12672,7 +12749,7 @@ type NodeFigures struct {
 
 func (x *NodeFigures) Reset() {
 	*x = NodeFigures{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12684,7 +12761,7 @@ func (x *NodeFigures) String() string {
 func (*NodeFigures) ProtoMessage() {}
 
 func (x *NodeFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12697,7 +12774,7 @@ func (x *NodeFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFigures.ProtoReflect.Descriptor instead.
 func (*NodeFigures) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{174}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *NodeFigures) GetNode() string {
@@ -12746,7 +12823,7 @@ type ActivityMoment struct {
 
 func (x *ActivityMoment) Reset() {
 	*x = ActivityMoment{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12758,7 +12835,7 @@ func (x *ActivityMoment) String() string {
 func (*ActivityMoment) ProtoMessage() {}
 
 func (x *ActivityMoment) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12771,7 +12848,7 @@ func (x *ActivityMoment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityMoment.ProtoReflect.Descriptor instead.
 func (*ActivityMoment) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{175}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *ActivityMoment) GetTime() *timestamppb.Timestamp {
@@ -12821,7 +12898,7 @@ type ActivityFigures struct {
 
 func (x *ActivityFigures) Reset() {
 	*x = ActivityFigures{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12833,7 +12910,7 @@ func (x *ActivityFigures) String() string {
 func (*ActivityFigures) ProtoMessage() {}
 
 func (x *ActivityFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12846,7 +12923,7 @@ func (x *ActivityFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityFigures.ProtoReflect.Descriptor instead.
 func (*ActivityFigures) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{176}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *ActivityFigures) GetRequests() float64 {
@@ -12938,7 +13015,7 @@ type NodeActivityResponse struct {
 
 func (x *NodeActivityResponse) Reset() {
 	*x = NodeActivityResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12950,7 +13027,7 @@ func (x *NodeActivityResponse) String() string {
 func (*NodeActivityResponse) ProtoMessage() {}
 
 func (x *NodeActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12963,7 +13040,7 @@ func (x *NodeActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivityResponse.ProtoReflect.Descriptor instead.
 func (*NodeActivityResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{177}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *NodeActivityResponse) GetLasted() *durationpb.Duration {
@@ -13004,7 +13081,7 @@ type ActivitySpan struct {
 
 func (x *ActivitySpan) Reset() {
 	*x = ActivitySpan{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13016,7 +13093,7 @@ func (x *ActivitySpan) String() string {
 func (*ActivitySpan) ProtoMessage() {}
 
 func (x *ActivitySpan) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13029,7 +13106,7 @@ func (x *ActivitySpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivitySpan.ProtoReflect.Descriptor instead.
 func (*ActivitySpan) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{178}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *ActivitySpan) GetTime() *timestamppb.Timestamp {
@@ -13061,7 +13138,7 @@ type NodeActivity struct {
 
 func (x *NodeActivity) Reset() {
 	*x = NodeActivity{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13073,7 +13150,7 @@ func (x *NodeActivity) String() string {
 func (*NodeActivity) ProtoMessage() {}
 
 func (x *NodeActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13086,7 +13163,7 @@ func (x *NodeActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivity.ProtoReflect.Descriptor instead.
 func (*NodeActivity) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{179}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *NodeActivity) GetName() string {
@@ -13154,7 +13231,7 @@ type ActivityCounts struct {
 
 func (x *ActivityCounts) Reset() {
 	*x = ActivityCounts{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13166,7 +13243,7 @@ func (x *ActivityCounts) String() string {
 func (*ActivityCounts) ProtoMessage() {}
 
 func (x *ActivityCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13179,7 +13256,7 @@ func (x *ActivityCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityCounts.ProtoReflect.Descriptor instead.
 func (*ActivityCounts) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{180}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *ActivityCounts) GetRequests() uint64 {
@@ -13248,7 +13325,7 @@ type ListCachesRequest struct {
 
 func (x *ListCachesRequest) Reset() {
 	*x = ListCachesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13260,7 +13337,7 @@ func (x *ListCachesRequest) String() string {
 func (*ListCachesRequest) ProtoMessage() {}
 
 func (x *ListCachesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13273,7 +13350,7 @@ func (x *ListCachesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCachesRequest.ProtoReflect.Descriptor instead.
 func (*ListCachesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{181}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *ListCachesRequest) GetNode() string {
@@ -13300,7 +13377,7 @@ type ListCachesResponse struct {
 
 func (x *ListCachesResponse) Reset() {
 	*x = ListCachesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13312,7 +13389,7 @@ func (x *ListCachesResponse) String() string {
 func (*ListCachesResponse) ProtoMessage() {}
 
 func (x *ListCachesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13325,7 +13402,7 @@ func (x *ListCachesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCachesResponse.ProtoReflect.Descriptor instead.
 func (*ListCachesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{182}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *ListCachesResponse) GetNodes() []*NodeCachesResponse {
@@ -13352,7 +13429,7 @@ type NodeCachesResponse struct {
 
 func (x *NodeCachesResponse) Reset() {
 	*x = NodeCachesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13364,7 +13441,7 @@ func (x *NodeCachesResponse) String() string {
 func (*NodeCachesResponse) ProtoMessage() {}
 
 func (x *NodeCachesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13377,7 +13454,7 @@ func (x *NodeCachesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCachesResponse.ProtoReflect.Descriptor instead.
 func (*NodeCachesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{183}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *NodeCachesResponse) GetNode() string {
@@ -13411,7 +13488,7 @@ type CacheStatus struct {
 
 func (x *CacheStatus) Reset() {
 	*x = CacheStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13423,7 +13500,7 @@ func (x *CacheStatus) String() string {
 func (*CacheStatus) ProtoMessage() {}
 
 func (x *CacheStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13436,7 +13513,7 @@ func (x *CacheStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheStatus.ProtoReflect.Descriptor instead.
 func (*CacheStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{184}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *CacheStatus) GetListener() string {
@@ -13493,7 +13570,7 @@ type WAFReportRequest struct {
 
 func (x *WAFReportRequest) Reset() {
 	*x = WAFReportRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13505,7 +13582,7 @@ func (x *WAFReportRequest) String() string {
 func (*WAFReportRequest) ProtoMessage() {}
 
 func (x *WAFReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13518,7 +13595,7 @@ func (x *WAFReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFReportRequest.ProtoReflect.Descriptor instead.
 func (*WAFReportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{185}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *WAFReportRequest) GetNode() string {
@@ -13552,7 +13629,7 @@ type WAFReportResponse struct {
 
 func (x *WAFReportResponse) Reset() {
 	*x = WAFReportResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13564,7 +13641,7 @@ func (x *WAFReportResponse) String() string {
 func (*WAFReportResponse) ProtoMessage() {}
 
 func (x *WAFReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13577,7 +13654,7 @@ func (x *WAFReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFReportResponse.ProtoReflect.Descriptor instead.
 func (*WAFReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{186}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *WAFReportResponse) GetNodes() []*NodeWAFReportResponse {
@@ -13605,7 +13682,7 @@ type NodeWAFReportResponse struct {
 
 func (x *NodeWAFReportResponse) Reset() {
 	*x = NodeWAFReportResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13617,7 +13694,7 @@ func (x *NodeWAFReportResponse) String() string {
 func (*NodeWAFReportResponse) ProtoMessage() {}
 
 func (x *NodeWAFReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13630,7 +13707,7 @@ func (x *NodeWAFReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeWAFReportResponse.ProtoReflect.Descriptor instead.
 func (*NodeWAFReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{187}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *NodeWAFReportResponse) GetNode() string {
@@ -13671,7 +13748,7 @@ type WAFFinding struct {
 
 func (x *WAFFinding) Reset() {
 	*x = WAFFinding{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13683,7 +13760,7 @@ func (x *WAFFinding) String() string {
 func (*WAFFinding) ProtoMessage() {}
 
 func (x *WAFFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13696,7 +13773,7 @@ func (x *WAFFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFFinding.ProtoReflect.Descriptor instead.
 func (*WAFFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{188}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *WAFFinding) GetListener() string {
@@ -13806,7 +13883,7 @@ type PurgeCacheRequest struct {
 
 func (x *PurgeCacheRequest) Reset() {
 	*x = PurgeCacheRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13818,7 +13895,7 @@ func (x *PurgeCacheRequest) String() string {
 func (*PurgeCacheRequest) ProtoMessage() {}
 
 func (x *PurgeCacheRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13831,7 +13908,7 @@ func (x *PurgeCacheRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeCacheRequest.ProtoReflect.Descriptor instead.
 func (*PurgeCacheRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{189}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *PurgeCacheRequest) GetListener() string {
@@ -13893,7 +13970,7 @@ type PurgeCacheResponse struct {
 
 func (x *PurgeCacheResponse) Reset() {
 	*x = PurgeCacheResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13905,7 +13982,7 @@ func (x *PurgeCacheResponse) String() string {
 func (*PurgeCacheResponse) ProtoMessage() {}
 
 func (x *PurgeCacheResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13918,7 +13995,7 @@ func (x *PurgeCacheResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeCacheResponse.ProtoReflect.Descriptor instead.
 func (*PurgeCacheResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{190}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *PurgeCacheResponse) GetNodes() []*NodePurgeResponse {
@@ -13946,7 +14023,7 @@ type NodePurgeResponse struct {
 
 func (x *NodePurgeResponse) Reset() {
 	*x = NodePurgeResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13958,7 +14035,7 @@ func (x *NodePurgeResponse) String() string {
 func (*NodePurgeResponse) ProtoMessage() {}
 
 func (x *NodePurgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13971,7 +14048,7 @@ func (x *NodePurgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePurgeResponse.ProtoReflect.Descriptor instead.
 func (*NodePurgeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{191}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *NodePurgeResponse) GetNode() string {
@@ -14013,7 +14090,7 @@ type ExplainPathRequest struct {
 
 func (x *ExplainPathRequest) Reset() {
 	*x = ExplainPathRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14025,7 +14102,7 @@ func (x *ExplainPathRequest) String() string {
 func (*ExplainPathRequest) ProtoMessage() {}
 
 func (x *ExplainPathRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14038,7 +14115,7 @@ func (x *ExplainPathRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPathRequest.ProtoReflect.Descriptor instead.
 func (*ExplainPathRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{192}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *ExplainPathRequest) GetUrl() string {
@@ -14100,7 +14177,7 @@ type ExplainPathResponse struct {
 
 func (x *ExplainPathResponse) Reset() {
 	*x = ExplainPathResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14112,7 +14189,7 @@ func (x *ExplainPathResponse) String() string {
 func (*ExplainPathResponse) ProtoMessage() {}
 
 func (x *ExplainPathResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14125,7 +14202,7 @@ func (x *ExplainPathResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPathResponse.ProtoReflect.Descriptor instead.
 func (*ExplainPathResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{193}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *ExplainPathResponse) GetNodes() []*PathExplanation {
@@ -14178,7 +14255,7 @@ type PathExplanation struct {
 
 func (x *PathExplanation) Reset() {
 	*x = PathExplanation{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14190,7 +14267,7 @@ func (x *PathExplanation) String() string {
 func (*PathExplanation) ProtoMessage() {}
 
 func (x *PathExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14203,7 +14280,7 @@ func (x *PathExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathExplanation.ProtoReflect.Descriptor instead.
 func (*PathExplanation) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{194}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *PathExplanation) GetNode() string {
@@ -14393,7 +14470,7 @@ type RouteLook struct {
 
 func (x *RouteLook) Reset() {
 	*x = RouteLook{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14405,7 +14482,7 @@ func (x *RouteLook) String() string {
 func (*RouteLook) ProtoMessage() {}
 
 func (x *RouteLook) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14418,7 +14495,7 @@ func (x *RouteLook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteLook.ProtoReflect.Descriptor instead.
 func (*RouteLook) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{195}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *RouteLook) GetRoute() string {
@@ -14455,7 +14532,7 @@ type StepLook struct {
 
 func (x *StepLook) Reset() {
 	*x = StepLook{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[196]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14467,7 +14544,7 @@ func (x *StepLook) String() string {
 func (*StepLook) ProtoMessage() {}
 
 func (x *StepLook) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[196]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14480,7 +14557,7 @@ func (x *StepLook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepLook.ProtoReflect.Descriptor instead.
 func (*StepLook) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{196}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *StepLook) GetStep() string {
@@ -14521,7 +14598,7 @@ type PathPool struct {
 
 func (x *PathPool) Reset() {
 	*x = PathPool{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[197]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14533,7 +14610,7 @@ func (x *PathPool) String() string {
 func (*PathPool) ProtoMessage() {}
 
 func (x *PathPool) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[197]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14546,7 +14623,7 @@ func (x *PathPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathPool.ProtoReflect.Descriptor instead.
 func (*PathPool) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{197}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *PathPool) GetPool() string {
@@ -14575,7 +14652,7 @@ type PathServer struct {
 
 func (x *PathServer) Reset() {
 	*x = PathServer{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[198]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14587,7 +14664,7 @@ func (x *PathServer) String() string {
 func (*PathServer) ProtoMessage() {}
 
 func (x *PathServer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[198]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14600,7 +14677,7 @@ func (x *PathServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathServer.ProtoReflect.Descriptor instead.
 func (*PathServer) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{198}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *PathServer) GetName() string {
@@ -14645,7 +14722,7 @@ type CompareRequestsRequest struct {
 
 func (x *CompareRequestsRequest) Reset() {
 	*x = CompareRequestsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[199]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14657,7 +14734,7 @@ func (x *CompareRequestsRequest) String() string {
 func (*CompareRequestsRequest) ProtoMessage() {}
 
 func (x *CompareRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[199]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14670,7 +14747,7 @@ func (x *CompareRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequestsRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{199}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *CompareRequestsRequest) GetFile() string {
@@ -14719,7 +14796,7 @@ type CompareRequestsResponse struct {
 
 func (x *CompareRequestsResponse) Reset() {
 	*x = CompareRequestsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[200]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14731,7 +14808,7 @@ func (x *CompareRequestsResponse) String() string {
 func (*CompareRequestsResponse) ProtoMessage() {}
 
 func (x *CompareRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[200]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14744,7 +14821,7 @@ func (x *CompareRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequestsResponse.ProtoReflect.Descriptor instead.
 func (*CompareRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{200}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *CompareRequestsResponse) GetMoves() []*RequestMove {
@@ -14786,7 +14863,7 @@ type RequestMove struct {
 
 func (x *RequestMove) Reset() {
 	*x = RequestMove{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[201]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14798,7 +14875,7 @@ func (x *RequestMove) String() string {
 func (*RequestMove) ProtoMessage() {}
 
 func (x *RequestMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[201]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14811,7 +14888,7 @@ func (x *RequestMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestMove.ProtoReflect.Descriptor instead.
 func (*RequestMove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{201}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *RequestMove) GetMethod() string {
@@ -14884,7 +14961,7 @@ type RequestDestination struct {
 
 func (x *RequestDestination) Reset() {
 	*x = RequestDestination{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[202]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14896,7 +14973,7 @@ func (x *RequestDestination) String() string {
 func (*RequestDestination) ProtoMessage() {}
 
 func (x *RequestDestination) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[202]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14909,7 +14986,7 @@ func (x *RequestDestination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestDestination.ProtoReflect.Descriptor instead.
 func (*RequestDestination) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{202}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *RequestDestination) GetListener() string {
@@ -14965,7 +15042,7 @@ type NodeRequestsRequest struct {
 
 func (x *NodeRequestsRequest) Reset() {
 	*x = NodeRequestsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[203]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14977,7 +15054,7 @@ func (x *NodeRequestsRequest) String() string {
 func (*NodeRequestsRequest) ProtoMessage() {}
 
 func (x *NodeRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[203]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14990,7 +15067,7 @@ func (x *NodeRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestsRequest.ProtoReflect.Descriptor instead.
 func (*NodeRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{203}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *NodeRequestsRequest) GetNode() string {
@@ -15024,7 +15101,7 @@ type NodeRequestsResponse struct {
 
 func (x *NodeRequestsResponse) Reset() {
 	*x = NodeRequestsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[204]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15036,7 +15113,7 @@ func (x *NodeRequestsResponse) String() string {
 func (*NodeRequestsResponse) ProtoMessage() {}
 
 func (x *NodeRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[204]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15049,7 +15126,7 @@ func (x *NodeRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestsResponse.ProtoReflect.Descriptor instead.
 func (*NodeRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{204}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *NodeRequestsResponse) GetMoves() []*RequestMove {
@@ -15901,15 +15978,21 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\x0fUnhealthyServer\x12\x16\n" +
 	"\x06server\x18\x01 \x01(\tR\x06server\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"6\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"d\n" +
 	"\x12WaitAppliedRequest\x12\x1a\n" +
-	"\brevision\x18\x02 \x01(\x04R\brevisionJ\x04\b\x01\x10\x02\"\x9b\x03\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\x12,\n" +
+	"\x05claim\x18\x03 \x01(\v2\x16.pharos.v1.ActiveClaimR\x05claimJ\x04\b\x01\x10\x02\"Y\n" +
+	"\vActiveClaim\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x16\n" +
+	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x16\n" +
+	"\x06voters\x18\x03 \x03(\tR\x06voters\"\xb9\x03\n" +
 	"\x13WaitAppliedResponse\x12\x1f\n" +
 	"\vapply_error\x18\x02 \x01(\tR\n" +
 	"applyError\x12)\n" +
 	"\x10applied_revision\x18\x03 \x01(\x04R\x0fappliedRevision\x12R\n" +
 	"\fowner_errors\x18\x04 \x03(\v2/.pharos.v1.WaitAppliedResponse.OwnerErrorsEntryR\vownerErrors\x12[\n" +
-	"\x0flistener_errors\x18\x05 \x03(\v22.pharos.v1.WaitAppliedResponse.ListenerErrorsEntryR\x0elistenerErrors\x1a>\n" +
+	"\x0flistener_errors\x18\x05 \x03(\v22.pharos.v1.WaitAppliedResponse.ListenerErrorsEntryR\x0elistenerErrors\x12\x1c\n" +
+	"\tconfirmed\x18\x06 \x01(\bR\tconfirmed\x1a>\n" +
 	"\x10OwnerErrorsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
@@ -16448,7 +16531,7 @@ func file_cluster_api_pharosv1_pharos_proto_rawDescGZIP() []byte {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescData
 }
 
-var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 211)
+var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 212)
 var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
 	(*Fault)(nil),                     // 0: pharos.v1.Fault
 	(*Faults)(nil),                    // 1: pharos.v1.Faults
@@ -16577,98 +16660,99 @@ var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
 	(*OperateServersResponse)(nil),    // 124: pharos.v1.OperateServersResponse
 	(*UnhealthyServer)(nil),           // 125: pharos.v1.UnhealthyServer
 	(*WaitAppliedRequest)(nil),        // 126: pharos.v1.WaitAppliedRequest
-	(*WaitAppliedResponse)(nil),       // 127: pharos.v1.WaitAppliedResponse
-	(*SubmitRequest)(nil),             // 128: pharos.v1.SubmitRequest
-	(*SubmitResponse)(nil),            // 129: pharos.v1.SubmitResponse
-	(*BuildRequest)(nil),              // 130: pharos.v1.BuildRequest
-	(*BuildResponse)(nil),             // 131: pharos.v1.BuildResponse
-	(*StandingRequest)(nil),           // 132: pharos.v1.StandingRequest
-	(*StandingResponse)(nil),          // 133: pharos.v1.StandingResponse
-	(*KnownCertificates)(nil),         // 134: pharos.v1.KnownCertificates
-	(*ShareCertificatesRequest)(nil),  // 135: pharos.v1.ShareCertificatesRequest
-	(*ShareCertificatesResponse)(nil), // 136: pharos.v1.ShareCertificatesResponse
-	(*VouchRequest)(nil),              // 137: pharos.v1.VouchRequest
-	(*VouchResponse)(nil),             // 138: pharos.v1.VouchResponse
-	(*ExpelRequest)(nil),              // 139: pharos.v1.ExpelRequest
-	(*ExpelResponse)(nil),             // 140: pharos.v1.ExpelResponse
-	(*DrillFault)(nil),                // 141: pharos.v1.DrillFault
-	(*BeginDrillRequest)(nil),         // 142: pharos.v1.BeginDrillRequest
-	(*BeginDrillResponse)(nil),        // 143: pharos.v1.BeginDrillResponse
-	(*Guard)(nil),                     // 144: pharos.v1.Guard
-	(*RenewDrillRequest)(nil),         // 145: pharos.v1.RenewDrillRequest
-	(*RenewDrillResponse)(nil),        // 146: pharos.v1.RenewDrillResponse
-	(*EndDrillRequest)(nil),           // 147: pharos.v1.EndDrillRequest
-	(*EndDrillResponse)(nil),          // 148: pharos.v1.EndDrillResponse
-	(*InjectFaultRequest)(nil),        // 149: pharos.v1.InjectFaultRequest
-	(*RenewFaultRequest)(nil),         // 150: pharos.v1.RenewFaultRequest
-	(*RevertFaultRequest)(nil),        // 151: pharos.v1.RevertFaultRequest
-	(*ListFaultsRequest)(nil),         // 152: pharos.v1.ListFaultsRequest
-	(*ListFaultsResponse)(nil),        // 153: pharos.v1.ListFaultsResponse
-	(*FaultStatus)(nil),               // 154: pharos.v1.FaultStatus
-	(*NodeFaultRequest)(nil),          // 155: pharos.v1.NodeFaultRequest
-	(*DenyRequest)(nil),               // 156: pharos.v1.DenyRequest
-	(*DenyResponse)(nil),              // 157: pharos.v1.DenyResponse
-	(*AllowRequest)(nil),              // 158: pharos.v1.AllowRequest
-	(*AllowResponse)(nil),             // 159: pharos.v1.AllowResponse
-	(*ListDeniedRequest)(nil),         // 160: pharos.v1.ListDeniedRequest
-	(*ListDeniedResponse)(nil),        // 161: pharos.v1.ListDeniedResponse
-	(*Denial)(nil),                    // 162: pharos.v1.Denial
-	(*ConnectionsRequest)(nil),        // 163: pharos.v1.ConnectionsRequest
-	(*ConnectionsResponse)(nil),       // 164: pharos.v1.ConnectionsResponse
-	(*Connection)(nil),                // 165: pharos.v1.Connection
-	(*UnlistedConnections)(nil),       // 166: pharos.v1.UnlistedConnections
-	(*TopClientsRequest)(nil),         // 167: pharos.v1.TopClientsRequest
-	(*TopClientsResponse)(nil),        // 168: pharos.v1.TopClientsResponse
-	(*NodeClientsResponse)(nil),       // 169: pharos.v1.NodeClientsResponse
-	(*ClientLoad)(nil),                // 170: pharos.v1.ClientLoad
-	(*ActivityRequest)(nil),           // 171: pharos.v1.ActivityRequest
-	(*ActivityResponse)(nil),          // 172: pharos.v1.ActivityResponse
-	(*Activity)(nil),                  // 173: pharos.v1.Activity
-	(*NodeFigures)(nil),               // 174: pharos.v1.NodeFigures
-	(*ActivityMoment)(nil),            // 175: pharos.v1.ActivityMoment
-	(*ActivityFigures)(nil),           // 176: pharos.v1.ActivityFigures
-	(*NodeActivityResponse)(nil),      // 177: pharos.v1.NodeActivityResponse
-	(*ActivitySpan)(nil),              // 178: pharos.v1.ActivitySpan
-	(*NodeActivity)(nil),              // 179: pharos.v1.NodeActivity
-	(*ActivityCounts)(nil),            // 180: pharos.v1.ActivityCounts
-	(*ListCachesRequest)(nil),         // 181: pharos.v1.ListCachesRequest
-	(*ListCachesResponse)(nil),        // 182: pharos.v1.ListCachesResponse
-	(*NodeCachesResponse)(nil),        // 183: pharos.v1.NodeCachesResponse
-	(*CacheStatus)(nil),               // 184: pharos.v1.CacheStatus
-	(*WAFReportRequest)(nil),          // 185: pharos.v1.WAFReportRequest
-	(*WAFReportResponse)(nil),         // 186: pharos.v1.WAFReportResponse
-	(*NodeWAFReportResponse)(nil),     // 187: pharos.v1.NodeWAFReportResponse
-	(*WAFFinding)(nil),                // 188: pharos.v1.WAFFinding
-	(*PurgeCacheRequest)(nil),         // 189: pharos.v1.PurgeCacheRequest
-	(*PurgeCacheResponse)(nil),        // 190: pharos.v1.PurgeCacheResponse
-	(*NodePurgeResponse)(nil),         // 191: pharos.v1.NodePurgeResponse
-	(*ExplainPathRequest)(nil),        // 192: pharos.v1.ExplainPathRequest
-	(*ExplainPathResponse)(nil),       // 193: pharos.v1.ExplainPathResponse
-	(*PathExplanation)(nil),           // 194: pharos.v1.PathExplanation
-	(*RouteLook)(nil),                 // 195: pharos.v1.RouteLook
-	(*StepLook)(nil),                  // 196: pharos.v1.StepLook
-	(*PathPool)(nil),                  // 197: pharos.v1.PathPool
-	(*PathServer)(nil),                // 198: pharos.v1.PathServer
-	(*CompareRequestsRequest)(nil),    // 199: pharos.v1.CompareRequestsRequest
-	(*CompareRequestsResponse)(nil),   // 200: pharos.v1.CompareRequestsResponse
-	(*RequestMove)(nil),               // 201: pharos.v1.RequestMove
-	(*RequestDestination)(nil),        // 202: pharos.v1.RequestDestination
-	(*NodeRequestsRequest)(nil),       // 203: pharos.v1.NodeRequestsRequest
-	(*NodeRequestsResponse)(nil),      // 204: pharos.v1.NodeRequestsResponse
-	nil,                               // 205: pharos.v1.NodeAuditRequest.AfterEntry
-	nil,                               // 206: pharos.v1.NodeAuditResponse.LastEntry
-	nil,                               // 207: pharos.v1.NodeAuditResponse.LinesEntry
-	nil,                               // 208: pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
-	nil,                               // 209: pharos.v1.WaitAppliedResponse.ListenerErrorsEntry
-	nil,                               // 210: pharos.v1.KnownCertificates.NodesEntry
-	(*durationpb.Duration)(nil),       // 211: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 212: google.protobuf.Timestamp
+	(*ActiveClaim)(nil),               // 127: pharos.v1.ActiveClaim
+	(*WaitAppliedResponse)(nil),       // 128: pharos.v1.WaitAppliedResponse
+	(*SubmitRequest)(nil),             // 129: pharos.v1.SubmitRequest
+	(*SubmitResponse)(nil),            // 130: pharos.v1.SubmitResponse
+	(*BuildRequest)(nil),              // 131: pharos.v1.BuildRequest
+	(*BuildResponse)(nil),             // 132: pharos.v1.BuildResponse
+	(*StandingRequest)(nil),           // 133: pharos.v1.StandingRequest
+	(*StandingResponse)(nil),          // 134: pharos.v1.StandingResponse
+	(*KnownCertificates)(nil),         // 135: pharos.v1.KnownCertificates
+	(*ShareCertificatesRequest)(nil),  // 136: pharos.v1.ShareCertificatesRequest
+	(*ShareCertificatesResponse)(nil), // 137: pharos.v1.ShareCertificatesResponse
+	(*VouchRequest)(nil),              // 138: pharos.v1.VouchRequest
+	(*VouchResponse)(nil),             // 139: pharos.v1.VouchResponse
+	(*ExpelRequest)(nil),              // 140: pharos.v1.ExpelRequest
+	(*ExpelResponse)(nil),             // 141: pharos.v1.ExpelResponse
+	(*DrillFault)(nil),                // 142: pharos.v1.DrillFault
+	(*BeginDrillRequest)(nil),         // 143: pharos.v1.BeginDrillRequest
+	(*BeginDrillResponse)(nil),        // 144: pharos.v1.BeginDrillResponse
+	(*Guard)(nil),                     // 145: pharos.v1.Guard
+	(*RenewDrillRequest)(nil),         // 146: pharos.v1.RenewDrillRequest
+	(*RenewDrillResponse)(nil),        // 147: pharos.v1.RenewDrillResponse
+	(*EndDrillRequest)(nil),           // 148: pharos.v1.EndDrillRequest
+	(*EndDrillResponse)(nil),          // 149: pharos.v1.EndDrillResponse
+	(*InjectFaultRequest)(nil),        // 150: pharos.v1.InjectFaultRequest
+	(*RenewFaultRequest)(nil),         // 151: pharos.v1.RenewFaultRequest
+	(*RevertFaultRequest)(nil),        // 152: pharos.v1.RevertFaultRequest
+	(*ListFaultsRequest)(nil),         // 153: pharos.v1.ListFaultsRequest
+	(*ListFaultsResponse)(nil),        // 154: pharos.v1.ListFaultsResponse
+	(*FaultStatus)(nil),               // 155: pharos.v1.FaultStatus
+	(*NodeFaultRequest)(nil),          // 156: pharos.v1.NodeFaultRequest
+	(*DenyRequest)(nil),               // 157: pharos.v1.DenyRequest
+	(*DenyResponse)(nil),              // 158: pharos.v1.DenyResponse
+	(*AllowRequest)(nil),              // 159: pharos.v1.AllowRequest
+	(*AllowResponse)(nil),             // 160: pharos.v1.AllowResponse
+	(*ListDeniedRequest)(nil),         // 161: pharos.v1.ListDeniedRequest
+	(*ListDeniedResponse)(nil),        // 162: pharos.v1.ListDeniedResponse
+	(*Denial)(nil),                    // 163: pharos.v1.Denial
+	(*ConnectionsRequest)(nil),        // 164: pharos.v1.ConnectionsRequest
+	(*ConnectionsResponse)(nil),       // 165: pharos.v1.ConnectionsResponse
+	(*Connection)(nil),                // 166: pharos.v1.Connection
+	(*UnlistedConnections)(nil),       // 167: pharos.v1.UnlistedConnections
+	(*TopClientsRequest)(nil),         // 168: pharos.v1.TopClientsRequest
+	(*TopClientsResponse)(nil),        // 169: pharos.v1.TopClientsResponse
+	(*NodeClientsResponse)(nil),       // 170: pharos.v1.NodeClientsResponse
+	(*ClientLoad)(nil),                // 171: pharos.v1.ClientLoad
+	(*ActivityRequest)(nil),           // 172: pharos.v1.ActivityRequest
+	(*ActivityResponse)(nil),          // 173: pharos.v1.ActivityResponse
+	(*Activity)(nil),                  // 174: pharos.v1.Activity
+	(*NodeFigures)(nil),               // 175: pharos.v1.NodeFigures
+	(*ActivityMoment)(nil),            // 176: pharos.v1.ActivityMoment
+	(*ActivityFigures)(nil),           // 177: pharos.v1.ActivityFigures
+	(*NodeActivityResponse)(nil),      // 178: pharos.v1.NodeActivityResponse
+	(*ActivitySpan)(nil),              // 179: pharos.v1.ActivitySpan
+	(*NodeActivity)(nil),              // 180: pharos.v1.NodeActivity
+	(*ActivityCounts)(nil),            // 181: pharos.v1.ActivityCounts
+	(*ListCachesRequest)(nil),         // 182: pharos.v1.ListCachesRequest
+	(*ListCachesResponse)(nil),        // 183: pharos.v1.ListCachesResponse
+	(*NodeCachesResponse)(nil),        // 184: pharos.v1.NodeCachesResponse
+	(*CacheStatus)(nil),               // 185: pharos.v1.CacheStatus
+	(*WAFReportRequest)(nil),          // 186: pharos.v1.WAFReportRequest
+	(*WAFReportResponse)(nil),         // 187: pharos.v1.WAFReportResponse
+	(*NodeWAFReportResponse)(nil),     // 188: pharos.v1.NodeWAFReportResponse
+	(*WAFFinding)(nil),                // 189: pharos.v1.WAFFinding
+	(*PurgeCacheRequest)(nil),         // 190: pharos.v1.PurgeCacheRequest
+	(*PurgeCacheResponse)(nil),        // 191: pharos.v1.PurgeCacheResponse
+	(*NodePurgeResponse)(nil),         // 192: pharos.v1.NodePurgeResponse
+	(*ExplainPathRequest)(nil),        // 193: pharos.v1.ExplainPathRequest
+	(*ExplainPathResponse)(nil),       // 194: pharos.v1.ExplainPathResponse
+	(*PathExplanation)(nil),           // 195: pharos.v1.PathExplanation
+	(*RouteLook)(nil),                 // 196: pharos.v1.RouteLook
+	(*StepLook)(nil),                  // 197: pharos.v1.StepLook
+	(*PathPool)(nil),                  // 198: pharos.v1.PathPool
+	(*PathServer)(nil),                // 199: pharos.v1.PathServer
+	(*CompareRequestsRequest)(nil),    // 200: pharos.v1.CompareRequestsRequest
+	(*CompareRequestsResponse)(nil),   // 201: pharos.v1.CompareRequestsResponse
+	(*RequestMove)(nil),               // 202: pharos.v1.RequestMove
+	(*RequestDestination)(nil),        // 203: pharos.v1.RequestDestination
+	(*NodeRequestsRequest)(nil),       // 204: pharos.v1.NodeRequestsRequest
+	(*NodeRequestsResponse)(nil),      // 205: pharos.v1.NodeRequestsResponse
+	nil,                               // 206: pharos.v1.NodeAuditRequest.AfterEntry
+	nil,                               // 207: pharos.v1.NodeAuditResponse.LastEntry
+	nil,                               // 208: pharos.v1.NodeAuditResponse.LinesEntry
+	nil,                               // 209: pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
+	nil,                               // 210: pharos.v1.WaitAppliedResponse.ListenerErrorsEntry
+	nil,                               // 211: pharos.v1.KnownCertificates.NodesEntry
+	(*durationpb.Duration)(nil),       // 212: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 213: google.protobuf.Timestamp
 }
 var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	0,   // 0: pharos.v1.Faults.faults:type_name -> pharos.v1.Fault
-	211, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
-	211, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
-	211, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
+	212, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
+	212, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
+	212, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
 	12,  // 4: pharos.v1.BeginTrialResponse.trial:type_name -> pharos.v1.Trial
 	21,  // 5: pharos.v1.BeginTrialResponse.changes:type_name -> pharos.v1.Change
 	23,  // 6: pharos.v1.BeginTrialResponse.nodes:type_name -> pharos.v1.NodeApplied
@@ -16677,51 +16761,51 @@ var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	21,  // 9: pharos.v1.GetTrialResponse.changes:type_name -> pharos.v1.Change
 	122, // 10: pharos.v1.GetTrialResponse.unasked:type_name -> pharos.v1.Unasked
 	12,  // 11: pharos.v1.GetTrialResponse.owner_trials:type_name -> pharos.v1.Trial
-	212, // 12: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
-	212, // 13: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
-	211, // 14: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
+	213, // 12: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
+	213, // 13: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
+	212, // 14: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
 	13,  // 15: pharos.v1.Trial.figures:type_name -> pharos.v1.TrialFigure
 	14,  // 16: pharos.v1.TrialFigure.canary:type_name -> pharos.v1.TrialMeasure
 	14,  // 17: pharos.v1.TrialFigure.others:type_name -> pharos.v1.TrialMeasure
-	211, // 18: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
-	211, // 19: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
+	212, // 18: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
+	212, // 19: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
 	17,  // 20: pharos.v1.NodeTrialResponse.counts:type_name -> pharos.v1.TrialCounts
 	19,  // 21: pharos.v1.NodeTrialResponse.pools:type_name -> pharos.v1.PoolServers
 	20,  // 22: pharos.v1.NodeTrialResponse.troubles:type_name -> pharos.v1.TrialTrouble
 	18,  // 23: pharos.v1.TrialCounts.latency:type_name -> pharos.v1.TrialBucket
-	211, // 24: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
-	211, // 25: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
-	211, // 26: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
+	212, // 24: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
+	212, // 25: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
+	212, // 26: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
 	21,  // 27: pharos.v1.ApplyResponse.changes:type_name -> pharos.v1.Change
 	23,  // 28: pharos.v1.ApplyResponse.nodes:type_name -> pharos.v1.NodeApplied
-	211, // 29: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
-	211, // 30: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
+	212, // 29: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
+	212, // 30: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
 	30,  // 31: pharos.v1.HistoryResponse.records:type_name -> pharos.v1.HistoryRecord
 	12,  // 32: pharos.v1.HistoryResponse.trial:type_name -> pharos.v1.Trial
 	33,  // 33: pharos.v1.HistoryResponse.drains:type_name -> pharos.v1.AuditRecord
 	12,  // 34: pharos.v1.HistoryResponse.owner_trials:type_name -> pharos.v1.Trial
-	212, // 35: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
+	213, // 35: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
 	21,  // 36: pharos.v1.HistoryRecord.changes:type_name -> pharos.v1.Change
-	212, // 37: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
-	211, // 38: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
+	213, // 37: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
+	212, // 38: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
 	33,  // 39: pharos.v1.AuditLogResponse.records:type_name -> pharos.v1.AuditRecord
 	122, // 40: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
-	212, // 41: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
-	212, // 42: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
-	212, // 43: pharos.v1.AuditRecord.until:type_name -> google.protobuf.Timestamp
-	205, // 44: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
-	211, // 45: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
-	206, // 46: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
-	207, // 47: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
-	212, // 48: pharos.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	212, // 49: pharos.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
-	211, // 50: pharos.v1.LogsRequest.wait:type_name -> google.protobuf.Duration
+	213, // 41: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
+	213, // 42: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
+	213, // 43: pharos.v1.AuditRecord.until:type_name -> google.protobuf.Timestamp
+	206, // 44: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
+	212, // 45: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
+	207, // 46: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
+	208, // 47: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
+	213, // 48: pharos.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	213, // 49: pharos.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
+	212, // 50: pharos.v1.LogsRequest.wait:type_name -> google.protobuf.Duration
 	39,  // 51: pharos.v1.LogsResponse.entries:type_name -> pharos.v1.LogEntry
 	38,  // 52: pharos.v1.LogsResponse.gaps:type_name -> pharos.v1.LogGap
 	122, // 53: pharos.v1.LogsResponse.unasked:type_name -> pharos.v1.Unasked
-	212, // 54: pharos.v1.LogGap.until:type_name -> google.protobuf.Timestamp
-	212, // 55: pharos.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
-	211, // 56: pharos.v1.LogEntry.total:type_name -> google.protobuf.Duration
+	213, // 54: pharos.v1.LogGap.until:type_name -> google.protobuf.Timestamp
+	213, // 55: pharos.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
+	212, // 56: pharos.v1.LogEntry.total:type_name -> google.protobuf.Duration
 	39,  // 57: pharos.v1.NodeLogsResponse.entries:type_name -> pharos.v1.LogEntry
 	38,  // 58: pharos.v1.NodeLogsResponse.gaps:type_name -> pharos.v1.LogGap
 	54,  // 59: pharos.v1.StatusResponse.node:type_name -> pharos.v1.NodeStatusResponse
@@ -16730,38 +16814,38 @@ var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	46,  // 62: pharos.v1.StatusResponse.registry:type_name -> pharos.v1.RegistryStatus
 	12,  // 63: pharos.v1.StatusResponse.owner_trials:type_name -> pharos.v1.Trial
 	44,  // 64: pharos.v1.StatusResponse.kubernetes:type_name -> pharos.v1.KubernetesStatus
-	212, // 65: pharos.v1.KubernetesStatus.read:type_name -> google.protobuf.Timestamp
-	212, // 66: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
+	213, // 65: pharos.v1.KubernetesStatus.read:type_name -> google.protobuf.Timestamp
+	213, // 66: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
 	47,  // 67: pharos.v1.RegistryStatus.pools:type_name -> pharos.v1.RegistryPool
-	212, // 68: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
+	213, // 68: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
 	48,  // 69: pharos.v1.RegistryPool.waiting:type_name -> pharos.v1.PoolChange
-	212, // 70: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
-	212, // 71: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
-	212, // 72: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
+	213, // 70: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
+	213, // 71: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
+	213, // 72: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
 	63,  // 73: pharos.v1.NodeStatusResponse.vips:type_name -> pharos.v1.VIPStatus
 	66,  // 74: pharos.v1.NodeStatusResponse.sessions:type_name -> pharos.v1.SessionStatus
 	75,  // 75: pharos.v1.NodeStatusResponse.listeners:type_name -> pharos.v1.ListenerStatus
 	76,  // 76: pharos.v1.NodeStatusResponse.pools:type_name -> pharos.v1.PoolStatus
 	60,  // 77: pharos.v1.NodeStatusResponse.steering:type_name -> pharos.v1.SteeringStatus
-	212, // 78: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
-	212, // 79: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
+	213, // 78: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
+	213, // 79: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
 	55,  // 80: pharos.v1.NodeStatusResponse.certificates:type_name -> pharos.v1.CertificateStatus
-	212, // 81: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
-	212, // 82: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
+	213, // 81: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
+	213, // 82: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
 	55,  // 83: pharos.v1.ListCertificatesResponse.certificates:type_name -> pharos.v1.CertificateStatus
 	61,  // 84: pharos.v1.SteeringStatus.nodes:type_name -> pharos.v1.SteeringNode
-	212, // 85: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
+	213, // 85: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
 	62,  // 86: pharos.v1.VIPStatus.reasons:type_name -> pharos.v1.Reason
-	212, // 87: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
+	213, // 87: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
 	64,  // 88: pharos.v1.VIPStatus.arp:type_name -> pharos.v1.ARPStatus
 	62,  // 89: pharos.v1.VIPStatus.rank_reason:type_name -> pharos.v1.Reason
-	212, // 90: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
+	213, // 90: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
 	65,  // 91: pharos.v1.ARPStatus.addresses:type_name -> pharos.v1.ARPAddress
-	212, // 92: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
+	213, // 92: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
 	67,  // 93: pharos.v1.SessionStatus.bfd:type_name -> pharos.v1.BFDStatus
-	212, // 94: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
-	211, // 95: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
-	211, // 96: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
+	213, // 94: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
+	212, // 95: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
+	212, // 96: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
 	62,  // 97: pharos.v1.Announcement.reasons:type_name -> pharos.v1.Reason
 	71,  // 98: pharos.v1.RoutingResponse.nodes:type_name -> pharos.v1.NodeRoutingResponse
 	66,  // 99: pharos.v1.NodeRoutingResponse.sessions:type_name -> pharos.v1.SessionStatus
@@ -16771,295 +16855,296 @@ var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	74,  // 103: pharos.v1.BriefRouting.addresses:type_name -> pharos.v1.AddressRoutes
 	62,  // 104: pharos.v1.Reasons.reasons:type_name -> pharos.v1.Reason
 	77,  // 105: pharos.v1.PoolStatus.servers:type_name -> pharos.v1.ServerStatus
-	212, // 106: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
-	212, // 107: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
-	212, // 108: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
+	213, // 106: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
+	213, // 107: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
+	213, // 108: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
 	78,  // 109: pharos.v1.ServerStatus.addresses:type_name -> pharos.v1.ServerAddress
-	211, // 110: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
+	212, // 110: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
 	81,  // 111: pharos.v1.ExplainResponse.nodes:type_name -> pharos.v1.NodeExplanation
 	44,  // 112: pharos.v1.ExplainResponse.kubernetes:type_name -> pharos.v1.KubernetesStatus
 	63,  // 113: pharos.v1.NodeExplanation.vip:type_name -> pharos.v1.VIPStatus
 	66,  // 114: pharos.v1.NodeExplanation.sessions:type_name -> pharos.v1.SessionStatus
 	60,  // 115: pharos.v1.NodeExplanation.steering:type_name -> pharos.v1.SteeringStatus
 	75,  // 116: pharos.v1.NodeExplanation.listeners:type_name -> pharos.v1.ListenerStatus
-	211, // 117: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
+	212, // 117: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
 	82,  // 118: pharos.v1.MembersResponse.members:type_name -> pharos.v1.Member
-	211, // 119: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	212, // 120: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
+	212, // 119: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	213, // 120: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
 	91,  // 121: pharos.v1.ListOperatorsResponse.certificates:type_name -> pharos.v1.OperatorCertificate
 	122, // 122: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
-	212, // 123: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
-	212, // 124: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
-	211, // 125: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
+	213, // 123: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
+	213, // 124: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
+	212, // 125: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
 	98,  // 126: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
-	212, // 127: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
-	211, // 128: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
+	213, // 127: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
+	212, // 128: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
 	103, // 129: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
 	103, // 130: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
-	212, // 131: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
-	212, // 132: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
-	212, // 133: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
-	212, // 134: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
-	211, // 135: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
-	211, // 136: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
-	211, // 137: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
-	211, // 138: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
-	211, // 139: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
+	213, // 131: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
+	213, // 132: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
+	213, // 133: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
+	213, // 134: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
+	212, // 135: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
+	212, // 136: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
+	212, // 137: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
+	212, // 138: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
+	212, // 139: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
 	4,   // 140: pharos.v1.ExplainRemovalResponse.outage:type_name -> pharos.v1.Outage
 	122, // 141: pharos.v1.ExplainRemovalResponse.unasked:type_name -> pharos.v1.Unasked
-	211, // 142: pharos.v1.DrainSiteRequest.deadline:type_name -> google.protobuf.Duration
-	211, // 143: pharos.v1.DrainSiteResponse.linger_took:type_name -> google.protobuf.Duration
-	211, // 144: pharos.v1.DrainSiteResponse.took:type_name -> google.protobuf.Duration
+	212, // 142: pharos.v1.DrainSiteRequest.deadline:type_name -> google.protobuf.Duration
+	212, // 143: pharos.v1.DrainSiteResponse.linger_took:type_name -> google.protobuf.Duration
+	212, // 144: pharos.v1.DrainSiteResponse.took:type_name -> google.protobuf.Duration
 	122, // 145: pharos.v1.DrainSiteResponse.unasked:type_name -> pharos.v1.Unasked
 	120, // 146: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
 	122, // 147: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
-	212, // 148: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
+	213, // 148: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
 	121, // 149: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
 	77,  // 150: pharos.v1.ServerOnNode.status:type_name -> pharos.v1.ServerStatus
-	211, // 151: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
+	212, // 151: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
 	120, // 152: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
 	23,  // 153: pharos.v1.OperateServersResponse.nodes:type_name -> pharos.v1.NodeApplied
 	122, // 154: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
 	125, // 155: pharos.v1.OperateServersResponse.unhealthy:type_name -> pharos.v1.UnhealthyServer
-	208, // 156: pharos.v1.WaitAppliedResponse.owner_errors:type_name -> pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
-	209, // 157: pharos.v1.WaitAppliedResponse.listener_errors:type_name -> pharos.v1.WaitAppliedResponse.ListenerErrorsEntry
-	212, // 158: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
-	212, // 159: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
-	210, // 160: pharos.v1.KnownCertificates.nodes:type_name -> pharos.v1.KnownCertificates.NodesEntry
-	141, // 161: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
-	211, // 162: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
-	144, // 163: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
-	212, // 164: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	211, // 165: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
-	212, // 166: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	154, // 167: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
-	122, // 168: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
-	141, // 169: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
-	211, // 170: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
-	211, // 171: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
-	154, // 172: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
-	122, // 173: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
-	212, // 174: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
-	141, // 175: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
-	212, // 176: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
-	212, // 177: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
-	212, // 178: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
-	212, // 179: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
-	212, // 180: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
-	212, // 181: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
-	149, // 182: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
-	150, // 183: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
-	151, // 184: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
-	211, // 185: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
-	162, // 186: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
-	162, // 187: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
-	162, // 188: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
-	212, // 189: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
-	212, // 190: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
-	211, // 191: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
-	165, // 192: pharos.v1.ConnectionsResponse.connections:type_name -> pharos.v1.Connection
-	166, // 193: pharos.v1.ConnectionsResponse.unlisted:type_name -> pharos.v1.UnlistedConnections
-	122, // 194: pharos.v1.ConnectionsResponse.unasked:type_name -> pharos.v1.Unasked
-	211, // 195: pharos.v1.Connection.age:type_name -> google.protobuf.Duration
-	170, // 196: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	122, // 197: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
-	170, // 198: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	211, // 199: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
-	173, // 200: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
-	122, // 201: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
-	176, // 202: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
-	174, // 203: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
-	175, // 204: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
-	176, // 205: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
-	212, // 206: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
-	176, // 207: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
-	211, // 208: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
-	211, // 209: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
-	178, // 210: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
-	179, // 211: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
-	212, // 212: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
-	211, // 213: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
-	180, // 214: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
-	180, // 215: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
-	183, // 216: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
-	122, // 217: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
-	184, // 218: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
-	187, // 219: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
-	122, // 220: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
-	188, // 221: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
-	212, // 222: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
-	191, // 223: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
-	122, // 224: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
-	194, // 225: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
-	122, // 226: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
-	195, // 227: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
-	196, // 228: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
-	197, // 229: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
-	198, // 230: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
-	201, // 231: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	122, // 232: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
-	202, // 233: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
-	202, // 234: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
-	201, // 235: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	5,   // 236: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
-	24,  // 237: pharos.v1.Control.Set:input_type -> pharos.v1.SetRequest
-	25,  // 238: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
-	6,   // 239: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
-	8,   // 240: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
-	10,  // 241: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
-	28,  // 242: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
-	31,  // 243: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
-	36,  // 244: pharos.v1.Control.Logs:input_type -> pharos.v1.LogsRequest
-	26,  // 245: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
-	42,  // 246: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
-	51,  // 247: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
-	79,  // 248: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
-	192, // 249: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
-	199, // 250: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
-	69,  // 251: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
-	83,  // 252: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
-	85,  // 253: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
-	87,  // 254: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
-	89,  // 255: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
-	92,  // 256: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
-	96,  // 257: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
-	94,  // 258: pharos.v1.Control.Seal:input_type -> pharos.v1.SealRequest
-	99,  // 259: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
-	101, // 260: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
-	104, // 261: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
-	106, // 262: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
-	110, // 263: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
-	112, // 264: pharos.v1.Control.DrainSite:input_type -> pharos.v1.DrainSiteRequest
-	114, // 265: pharos.v1.Control.UndrainSite:input_type -> pharos.v1.UndrainSiteRequest
-	108, // 266: pharos.v1.Control.ExplainRemoval:input_type -> pharos.v1.ExplainRemovalRequest
-	118, // 267: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
-	123, // 268: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
-	167, // 269: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
-	163, // 270: pharos.v1.Control.Connections:input_type -> pharos.v1.ConnectionsRequest
-	171, // 271: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
-	156, // 272: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
-	158, // 273: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
-	160, // 274: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
-	181, // 275: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
-	189, // 276: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
-	56,  // 277: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
-	58,  // 278: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
-	185, // 279: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
-	45,  // 280: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
-	49,  // 281: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
-	142, // 282: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
-	145, // 283: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
-	147, // 284: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
-	149, // 285: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
-	150, // 286: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
-	151, // 287: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
-	152, // 288: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
-	116, // 289: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
-	126, // 290: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
-	128, // 291: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
-	139, // 292: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
-	53,  // 293: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
-	69,  // 294: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
-	155, // 295: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
-	15,  // 296: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
-	89,  // 297: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
-	167, // 298: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
-	163, // 299: pharos.v1.Peer.NodeConnections:input_type -> pharos.v1.ConnectionsRequest
-	171, // 300: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
-	192, // 301: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
-	203, // 302: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
-	181, // 303: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
-	189, // 304: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
-	185, // 305: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
-	34,  // 306: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
-	36,  // 307: pharos.v1.Peer.NodeLogs:input_type -> pharos.v1.LogsRequest
-	130, // 308: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
-	132, // 309: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
-	134, // 310: pharos.v1.Peer.ExchangeCertificates:input_type -> pharos.v1.KnownCertificates
-	135, // 311: pharos.v1.Peer.ShareCertificates:input_type -> pharos.v1.ShareCertificatesRequest
-	137, // 312: pharos.v1.Peer.Vouch:input_type -> pharos.v1.VouchRequest
-	22,  // 313: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
-	22,  // 314: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
-	41,  // 315: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
-	7,   // 316: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
-	9,   // 317: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
-	11,  // 318: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
-	29,  // 319: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
-	32,  // 320: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
-	37,  // 321: pharos.v1.Control.Logs:output_type -> pharos.v1.LogsResponse
-	27,  // 322: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
-	43,  // 323: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
-	52,  // 324: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
-	80,  // 325: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
-	193, // 326: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
-	200, // 327: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
-	70,  // 328: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
-	84,  // 329: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
-	86,  // 330: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
-	88,  // 331: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
-	90,  // 332: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
-	93,  // 333: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
-	97,  // 334: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
-	95,  // 335: pharos.v1.Control.Seal:output_type -> pharos.v1.SealResponse
-	100, // 336: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
-	102, // 337: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
-	105, // 338: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
-	107, // 339: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
-	111, // 340: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
-	113, // 341: pharos.v1.Control.DrainSite:output_type -> pharos.v1.DrainSiteResponse
-	115, // 342: pharos.v1.Control.UndrainSite:output_type -> pharos.v1.UndrainSiteResponse
-	109, // 343: pharos.v1.Control.ExplainRemoval:output_type -> pharos.v1.ExplainRemovalResponse
-	119, // 344: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
-	124, // 345: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
-	168, // 346: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
-	164, // 347: pharos.v1.Control.Connections:output_type -> pharos.v1.ConnectionsResponse
-	172, // 348: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
-	157, // 349: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
-	159, // 350: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
-	161, // 351: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
-	182, // 352: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
-	190, // 353: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
-	57,  // 354: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
-	59,  // 355: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
-	186, // 356: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
-	46,  // 357: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
-	50,  // 358: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
-	143, // 359: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
-	146, // 360: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
-	148, // 361: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
-	154, // 362: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
-	154, // 363: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
-	154, // 364: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
-	153, // 365: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
-	117, // 366: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
-	127, // 367: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
-	129, // 368: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
-	140, // 369: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
-	54,  // 370: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
-	71,  // 371: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
-	154, // 372: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
-	16,  // 373: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
-	90,  // 374: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
-	169, // 375: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
-	164, // 376: pharos.v1.Peer.NodeConnections:output_type -> pharos.v1.ConnectionsResponse
-	177, // 377: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
-	194, // 378: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
-	204, // 379: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
-	183, // 380: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
-	191, // 381: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
-	187, // 382: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
-	35,  // 383: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
-	40,  // 384: pharos.v1.Peer.NodeLogs:output_type -> pharos.v1.NodeLogsResponse
-	131, // 385: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
-	133, // 386: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
-	134, // 387: pharos.v1.Peer.ExchangeCertificates:output_type -> pharos.v1.KnownCertificates
-	136, // 388: pharos.v1.Peer.ShareCertificates:output_type -> pharos.v1.ShareCertificatesResponse
-	138, // 389: pharos.v1.Peer.Vouch:output_type -> pharos.v1.VouchResponse
-	313, // [313:390] is the sub-list for method output_type
-	236, // [236:313] is the sub-list for method input_type
-	236, // [236:236] is the sub-list for extension type_name
-	236, // [236:236] is the sub-list for extension extendee
-	0,   // [0:236] is the sub-list for field type_name
+	127, // 156: pharos.v1.WaitAppliedRequest.claim:type_name -> pharos.v1.ActiveClaim
+	209, // 157: pharos.v1.WaitAppliedResponse.owner_errors:type_name -> pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
+	210, // 158: pharos.v1.WaitAppliedResponse.listener_errors:type_name -> pharos.v1.WaitAppliedResponse.ListenerErrorsEntry
+	213, // 159: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
+	213, // 160: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
+	211, // 161: pharos.v1.KnownCertificates.nodes:type_name -> pharos.v1.KnownCertificates.NodesEntry
+	142, // 162: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
+	212, // 163: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
+	145, // 164: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
+	213, // 165: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	212, // 166: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
+	213, // 167: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	155, // 168: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
+	122, // 169: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
+	142, // 170: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
+	212, // 171: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
+	212, // 172: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
+	155, // 173: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
+	122, // 174: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
+	213, // 175: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
+	142, // 176: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
+	213, // 177: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
+	213, // 178: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
+	213, // 179: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
+	213, // 180: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
+	213, // 181: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
+	213, // 182: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
+	150, // 183: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
+	151, // 184: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
+	152, // 185: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
+	212, // 186: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
+	163, // 187: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
+	163, // 188: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
+	163, // 189: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
+	213, // 190: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
+	213, // 191: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
+	212, // 192: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
+	166, // 193: pharos.v1.ConnectionsResponse.connections:type_name -> pharos.v1.Connection
+	167, // 194: pharos.v1.ConnectionsResponse.unlisted:type_name -> pharos.v1.UnlistedConnections
+	122, // 195: pharos.v1.ConnectionsResponse.unasked:type_name -> pharos.v1.Unasked
+	212, // 196: pharos.v1.Connection.age:type_name -> google.protobuf.Duration
+	171, // 197: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	122, // 198: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
+	171, // 199: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	212, // 200: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
+	174, // 201: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
+	122, // 202: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
+	177, // 203: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
+	175, // 204: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
+	176, // 205: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
+	177, // 206: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
+	213, // 207: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
+	177, // 208: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
+	212, // 209: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
+	212, // 210: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
+	179, // 211: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
+	180, // 212: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
+	213, // 213: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
+	212, // 214: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
+	181, // 215: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
+	181, // 216: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
+	184, // 217: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
+	122, // 218: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
+	185, // 219: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
+	188, // 220: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
+	122, // 221: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
+	189, // 222: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
+	213, // 223: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
+	192, // 224: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
+	122, // 225: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
+	195, // 226: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
+	122, // 227: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
+	196, // 228: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
+	197, // 229: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
+	198, // 230: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
+	199, // 231: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
+	202, // 232: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	122, // 233: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
+	203, // 234: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
+	203, // 235: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
+	202, // 236: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	5,   // 237: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
+	24,  // 238: pharos.v1.Control.Set:input_type -> pharos.v1.SetRequest
+	25,  // 239: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
+	6,   // 240: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
+	8,   // 241: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
+	10,  // 242: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
+	28,  // 243: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
+	31,  // 244: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
+	36,  // 245: pharos.v1.Control.Logs:input_type -> pharos.v1.LogsRequest
+	26,  // 246: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
+	42,  // 247: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
+	51,  // 248: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
+	79,  // 249: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
+	193, // 250: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
+	200, // 251: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
+	69,  // 252: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
+	83,  // 253: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
+	85,  // 254: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
+	87,  // 255: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
+	89,  // 256: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
+	92,  // 257: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
+	96,  // 258: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
+	94,  // 259: pharos.v1.Control.Seal:input_type -> pharos.v1.SealRequest
+	99,  // 260: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
+	101, // 261: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
+	104, // 262: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
+	106, // 263: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
+	110, // 264: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
+	112, // 265: pharos.v1.Control.DrainSite:input_type -> pharos.v1.DrainSiteRequest
+	114, // 266: pharos.v1.Control.UndrainSite:input_type -> pharos.v1.UndrainSiteRequest
+	108, // 267: pharos.v1.Control.ExplainRemoval:input_type -> pharos.v1.ExplainRemovalRequest
+	118, // 268: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
+	123, // 269: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
+	168, // 270: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
+	164, // 271: pharos.v1.Control.Connections:input_type -> pharos.v1.ConnectionsRequest
+	172, // 272: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
+	157, // 273: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
+	159, // 274: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
+	161, // 275: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
+	182, // 276: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
+	190, // 277: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
+	56,  // 278: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
+	58,  // 279: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
+	186, // 280: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
+	45,  // 281: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
+	49,  // 282: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
+	143, // 283: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
+	146, // 284: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
+	148, // 285: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
+	150, // 286: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
+	151, // 287: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
+	152, // 288: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
+	153, // 289: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
+	116, // 290: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
+	126, // 291: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
+	129, // 292: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
+	140, // 293: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
+	53,  // 294: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
+	69,  // 295: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
+	156, // 296: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
+	15,  // 297: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
+	89,  // 298: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
+	168, // 299: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
+	164, // 300: pharos.v1.Peer.NodeConnections:input_type -> pharos.v1.ConnectionsRequest
+	172, // 301: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
+	193, // 302: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
+	204, // 303: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
+	182, // 304: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
+	190, // 305: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
+	186, // 306: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
+	34,  // 307: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
+	36,  // 308: pharos.v1.Peer.NodeLogs:input_type -> pharos.v1.LogsRequest
+	131, // 309: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
+	133, // 310: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
+	135, // 311: pharos.v1.Peer.ExchangeCertificates:input_type -> pharos.v1.KnownCertificates
+	136, // 312: pharos.v1.Peer.ShareCertificates:input_type -> pharos.v1.ShareCertificatesRequest
+	138, // 313: pharos.v1.Peer.Vouch:input_type -> pharos.v1.VouchRequest
+	22,  // 314: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
+	22,  // 315: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
+	41,  // 316: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
+	7,   // 317: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
+	9,   // 318: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
+	11,  // 319: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
+	29,  // 320: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
+	32,  // 321: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
+	37,  // 322: pharos.v1.Control.Logs:output_type -> pharos.v1.LogsResponse
+	27,  // 323: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
+	43,  // 324: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
+	52,  // 325: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
+	80,  // 326: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
+	194, // 327: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
+	201, // 328: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
+	70,  // 329: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
+	84,  // 330: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
+	86,  // 331: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
+	88,  // 332: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
+	90,  // 333: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
+	93,  // 334: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
+	97,  // 335: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
+	95,  // 336: pharos.v1.Control.Seal:output_type -> pharos.v1.SealResponse
+	100, // 337: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
+	102, // 338: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
+	105, // 339: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
+	107, // 340: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
+	111, // 341: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
+	113, // 342: pharos.v1.Control.DrainSite:output_type -> pharos.v1.DrainSiteResponse
+	115, // 343: pharos.v1.Control.UndrainSite:output_type -> pharos.v1.UndrainSiteResponse
+	109, // 344: pharos.v1.Control.ExplainRemoval:output_type -> pharos.v1.ExplainRemovalResponse
+	119, // 345: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
+	124, // 346: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
+	169, // 347: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
+	165, // 348: pharos.v1.Control.Connections:output_type -> pharos.v1.ConnectionsResponse
+	173, // 349: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
+	158, // 350: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
+	160, // 351: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
+	162, // 352: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
+	183, // 353: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
+	191, // 354: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
+	57,  // 355: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
+	59,  // 356: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
+	187, // 357: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
+	46,  // 358: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
+	50,  // 359: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
+	144, // 360: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
+	147, // 361: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
+	149, // 362: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
+	155, // 363: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
+	155, // 364: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
+	155, // 365: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
+	154, // 366: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
+	117, // 367: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
+	128, // 368: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
+	130, // 369: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
+	141, // 370: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
+	54,  // 371: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
+	71,  // 372: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
+	155, // 373: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
+	16,  // 374: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
+	90,  // 375: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
+	170, // 376: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
+	165, // 377: pharos.v1.Peer.NodeConnections:output_type -> pharos.v1.ConnectionsResponse
+	178, // 378: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
+	195, // 379: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
+	205, // 380: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
+	184, // 381: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
+	192, // 382: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
+	188, // 383: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
+	35,  // 384: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
+	40,  // 385: pharos.v1.Peer.NodeLogs:output_type -> pharos.v1.NodeLogsResponse
+	132, // 386: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
+	134, // 387: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
+	135, // 388: pharos.v1.Peer.ExchangeCertificates:output_type -> pharos.v1.KnownCertificates
+	137, // 389: pharos.v1.Peer.ShareCertificates:output_type -> pharos.v1.ShareCertificatesResponse
+	139, // 390: pharos.v1.Peer.Vouch:output_type -> pharos.v1.VouchResponse
+	314, // [314:391] is the sub-list for method output_type
+	237, // [237:314] is the sub-list for method input_type
+	237, // [237:237] is the sub-list for extension type_name
+	237, // [237:237] is the sub-list for extension extendee
+	0,   // [0:237] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_pharosv1_pharos_proto_init() }
@@ -17075,16 +17160,16 @@ func file_cluster_api_pharosv1_pharos_proto_init() {
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[51].OneofWrappers = []any{}
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[68].OneofWrappers = []any{}
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[123].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[154].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[165].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[199].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[155].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[166].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[200].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_pharosv1_pharos_proto_rawDesc), len(file_cluster_api_pharosv1_pharos_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   211,
+			NumMessages:   212,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
