@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/proxy"
 )
 
 // The oracle in this file uses nothing of the router. It knows routes as predicates, and servers as ways to read a request.
@@ -214,15 +215,31 @@ func drawUnusualPath(t *rapid.T) string {
 // guarded one lifts that very guard. An ordinary request that no guard matches gets to a server, and to its owner's if that
 // has a route for it. An owner's server gets neither the request of another, nor a password of the platform.
 func TestNoReadingOfARequestIsBehindAGuardThatItDidNotPass(t *testing.T) {
-	t.Run("HTTP/1.1", func(t *testing.T) { checkReadings(t, newGuardRig(t)) })
+	t.Run("HTTP/1.1", func(t *testing.T) { checkReadings(t, newGuardRig(t), "") })
 	t.Run("HTTP/3", func(t *testing.T) {
 		g := newGuardRig(t)
 		g.useHTTP3()
-		checkReadings(t, g)
+		g.sharePort()
+		checkReadings(t, g, otherSite)
 	})
 }
 
-func checkReadings(t *testing.T, g *guardRig) {
+// otherSite is a host that the platform's wildcard matches, but that may belong to another listener on the same port.
+const otherSite = "api.a.com"
+
+// sharePort passes the clients that ask for otherSite to another listener.
+func (g *guardRig) sharePort() {
+	secure := g.adapt
+	g.adapt = func(c *proxy.Config) {
+		secure(c)
+		l := &c.Listeners[0]
+		l.Others.ServerNames = []proxy.OtherName{{Names: []string{otherSite}, Listener: "wiki"}}
+		c.Listeners = append(c.Listeners, proxy.Listener{Name: "wiki", Protocol: proxy.HTTPS, TLS: l.TLS, Addresses: l.Addresses, Pool: "app"})
+	}
+}
+
+// checkReadings takes the host that belongs to another listener, or "".
+func checkReadings(t *testing.T, g *guardRig, foreign string) {
 	for _, owner := range []string{"platform", "shop", "blog"} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			_, _ = io.WriteString(w, r.RequestURI+"@"+strings.TrimPrefix(owner, "platform")+"@"+r.Header.Get("Authorization"))
@@ -267,6 +284,12 @@ func checkReadings(t *testing.T, g *guardRig) {
 				request += "&q=attack"
 			}
 			got, rest, arrived := strings.Cut(g.ask(t, request, fields...), "?")
+			if sent[hostFacet][0] == foreign {
+				if got != "421" {
+					t.Fatalf("%s for another listener got %s", request, got)
+				}
+				continue
+			}
 			_, rest, _ = strings.Cut(rest, "@")
 			owner, password, _ := strings.Cut(rest, "@")
 			if owner != "" {
