@@ -106,7 +106,7 @@ func (s *Service) OperateServers(ctx context.Context, request *pharosv1.OperateS
 		response.Unasked = s.awaitServers(ctx, deadline, func(all outage.Statuses, reasons map[string]string) bool {
 			if request.GetUntilIdle() {
 				response.InFlight = all.InFlight(o.Servers)
-				noteUnattended(reasons, s.Cluster.State().Snapshot.Config, o.Servers, all, s.refusesControl)
+				noteUnattended(reasons, all)
 			}
 			if request.GetUntilHealthy() {
 				response.Unhealthy = all.Unhealthy(o.Servers)

@@ -77,7 +77,7 @@ func (s *Service) DrainSite(ctx context.Context, request *pharosv1.DrainSiteRequ
 	traffic.last = time.Now()
 	response.Unasked = s.awaitServers(ctx, time.Now().Add(sitePatience), func(all outage.Statuses, reasons map[string]string) bool {
 		traffic.count(all, listeners)
-		noteUnattended(reasons, c, nil, all, s.refusesControl)
+		noteUnattended(reasons, all)
 		for name, node := range all {
 			if node.GetSiteDrain() != string(fsm.SiteDrained) {
 				reasons[name] = "it does not announce the rank of a drained site"
