@@ -58,7 +58,7 @@ type Steering struct {
 // History sets how long the cluster keeps changes, for `pharos history` and `pharos rollback`. The oldest are deleted as
 // soon as one of the limits is reached, or the history exceeds 64 MiB.
 type History struct {
-	// Versions is the number of changes to keep, including operators' changes to servers. 0 keeps none.
+	// Versions is how many changes to keep for the platform and for each owner, including those to servers. 0 keeps none.
 	Versions *int          `json:"versions" default:"1000" range:"0..10000"`
 	Age      time.Duration `json:"age" default:"8760h" range:"1h..87600h"` // how long a change is kept (retention)
 }
