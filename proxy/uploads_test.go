@@ -212,7 +212,8 @@ func TestABrowserGetsTheRefusalOfAnUpload(t *testing.T) {
 				t.Fatalf("the browser speaks %s", page.Protocol)
 			}
 			send := func(url string, size int) {
-				script := fmt.Sprintf(`window[%[1]q] = fetch(%[1]q, {method: "POST", credentials: "omit", body: new Blob([new Uint8Array(%d)])})
+				script := fmt.Sprintf(`window[%[1]q] =
+					fetch(%[1]q, {method: "POST", credentials: "omit", body: new Blob([new Uint8Array(%d)])})
 					.then(r => r.text().then(() => r.status))`, url, size)
 				if _, err := chromedp.Run(s.ctx, chromedp.Evaluate[bool](script+"; true")); err != nil {
 					t.Fatal(err)

@@ -21,7 +21,9 @@ const program = "chromium-headless-shell" // also the name of its Debian package
 // Unlike a browser that ignores all errors of certificates, it keeps its cache. It ends with the test, or after the limit.
 //
 // Without the program, the test is skipped, but in CI it fails.
-func Start(t testing.TB, publicKey []byte, hosts map[string]string, limit time.Duration, more ...chromedp.ExecAllocatorOption) context.Context {
+func Start(
+	t testing.TB, publicKey []byte, hosts map[string]string, limit time.Duration, more ...chromedp.ExecAllocatorOption,
+) context.Context {
 	t.Helper()
 	options := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]),
 		chromedp.ExecPath(find(t)),

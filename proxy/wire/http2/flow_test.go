@@ -166,7 +166,8 @@ func TestReceiveWindows(t *testing.T) {
 	t.Run("stream's window is exceeded (6.9.1)", func(t *testing.T) {
 		p := clientOf(t, small)
 		p.want(p.feed(p.post(1), upload(p, 1, 4), data(1, "x", false)), nil)
-		if diff := cmp.Diff([]string{fmt.Sprintf("WINDOW_UPDATE 0 %d", 4*maxFrame), "RST_STREAM 1 FLOW_CONTROL_ERROR"}, p.frames()); diff != "" {
+		want := []string{fmt.Sprintf("WINDOW_UPDATE 0 %d", 4*maxFrame), "RST_STREAM 1 FLOW_CONTROL_ERROR"}
+		if diff := cmp.Diff(want, p.frames()); diff != "" {
 			t.Error(diff)
 		}
 	})
