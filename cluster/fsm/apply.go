@@ -33,7 +33,7 @@ func (s State) Apply(c Command) (State, Result) {
 	if err != nil {
 		return s, s.refusal(err)
 	}
-	next = s.inherit(s.keepExpired(next, c), c)
+	next = withInheritance(s, s.keepExpired(next, c), c)
 	next = s.record(next, s.credited(c), normal(c.At))
 	result := Result{Version: next.Snapshot.Version, Revision: next.Revision}
 	if c.EndDrill != nil && !c.EndDrill.Ends(s.DrillAt(normal(c.At))) {

@@ -21,11 +21,11 @@ func (d Desired) IsMigration(version uint64) bool {
 	return d.Inheritance != nil && d.Inheritance.Migrated && version == d.Inheritance.Since
 }
 
-// inherit sets the Inheritance of next, the state after a command, if that asks for it.
-func (s State) inherit(next State, c Command) State {
+// withInheritance sets the Inheritance of next, the state after a command, if that asks for it.
+func withInheritance(before, next State, c Command) State {
 	if c.Inherit && next.Inheritance == nil {
-		next.Inheritance = &Inheritance{Since: next.Snapshot.Version, Migrated: next.Snapshot.Version != s.Snapshot.Version}
-		next.Revision = s.Revision + 1
+		next.Inheritance = &Inheritance{Since: next.Snapshot.Version, Migrated: next.Snapshot.Version != before.Snapshot.Version}
+		next.Revision = before.Revision + 1
 	}
 	return next
 }

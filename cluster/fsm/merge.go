@@ -104,6 +104,6 @@ func withMerges(history []Record, merges []Merge) []Record {
 }
 
 // HasMergedHistory reports whether the history has a merged record.
-func (s State) HasMergedHistory() bool {
+func HasMergedHistory(s State) bool {
 	return slices.ContainsFunc(s.History, func(r Record) bool { return r.Merged != nil })
 }

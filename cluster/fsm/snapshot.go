@@ -63,7 +63,7 @@ func EncodeSnapshot(w io.Writer, s State) error {
 
 // formatOf returns the format of the previous release, unless the state has something that only this one can read.
 func formatOf(s State) uint32 {
-	if s.Inheritance != nil || s.HasMergedHistory() {
+	if s.Inheritance != nil || HasMergedHistory(s) {
 		return snapshotFormat
 	}
 	return previousFormat

@@ -121,8 +121,8 @@ func TestABusyOwnerLeavesOthersTheirHistory(t *testing.T) {
 			if most := (room{5 + maxExtra, maxHistory}); len(most.fitting(s.state.History)) < len(s.state.History) {
 				t.Errorf("the history with its %d records is too large", len(s.state.History))
 			}
-			if s.state.HasMergedHistory() != row.merges || MergedSince(s.state, "shop", last) != row.merges || MergedSince(s.state, "blog", 0) {
-				t.Errorf("merged: %v, want %v, and only for shop", s.state.HasMergedHistory(), row.merges)
+			if fsm.HasMergedHistory(s.state) != row.merges || MergedSince(s.state, "shop", last) != row.merges || MergedSince(s.state, "blog", 0) {
+				t.Errorf("merged: %v, want %v, and only for shop", fsm.HasMergedHistory(s.state), row.merges)
 			}
 		})
 	}
@@ -164,8 +164,8 @@ func TestNothingIsMergedWhileAMemberCannotReadIt(t *testing.T) {
 	s.readable = false
 	s.deploy("blog", "good")
 	s.fill("shop")
-	if s.state.HasMergedHistory() || len(s.state.History) > 9 {
-		t.Errorf("merged: %v, with %d records", s.state.HasMergedHistory(), len(s.state.History))
+	if fsm.HasMergedHistory(s.state) || len(s.state.History) > 9 {
+		t.Errorf("merged: %v, with %d records", fsm.HasMergedHistory(s.state), len(s.state.History))
 	}
 }
 
@@ -178,7 +178,7 @@ func TestALaterOwnerOfANameCannotReadPastAMergedGrant(t *testing.T) {
 	s.grant(2, "blog", "shop")
 	s.grant(1, "blog", "shop")
 	s.fill("shop")
-	if !s.state.HasMergedHistory() {
+	if !fsm.HasMergedHistory(s.state) {
 		t.Fatal("nothing was merged")
 	}
 	page := Page(Of(s.state, "blog").State, &pharosv1.HistoryRequest{Owner: "blog"})
