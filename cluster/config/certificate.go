@@ -4,6 +4,7 @@ import (
 	"crypto"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/pharos-lb/pharos/cluster/config/credential"
 	"github.com/pharos-lb/pharos/cluster/config/diag"
@@ -133,15 +134,52 @@ func (cert Certificate) checkKey(c *Checker, path string) {
 		c.Add(path+".key", "%s", reason)
 		return
 	}
+	if err := pemtext.Damage(string(text)); err != nil && !cert.Sealed() { // A stored key is sealed.
+		c.Add(path+".key", "%v", err)
+		return
+	}
 	chain := c.chain(cert.Chain)
 	if chain.reason != "" || pemtext.KeyMatches(key, chain.keys[0]) {
 		return // the error of the chain was reported before
+	}
+	if err := pemtext.Damage(cert.Chain); err != nil { // The damaged block may be the key's certificate.
+		c.Add(path+".chain", "%v", err)
+		return
 	}
 	if i := slices.IndexFunc(chain.keys, func(link crypto.PublicKey) bool { return pemtext.KeyMatches(key, link) }); i >= 0 {
 		c.Add(path+".key", "is the key of the chain's certificate %d, must be that of the first", i+1)
 		return
 	}
 	c.Add(path+".key", "is not the key of the chain's first certificate")
+}
+
+// pemFields has the fields with PEM, except private keys.
+var pemFields = sync.OnceValue(func() *schema.TextFields[Config, bool] {
+	return schema.TextFieldsOf[Config](map[string]bool{
+		"certificates.chain": true, "certificates.acme.ca": true, "tracing.ca": true,
+		"listeners.tls.client_ca": true, "listeners.tls.client_crl": true,
+		"listeners.auth.jwt.public_keys": true, "listeners.routes.auth.jwt.public_keys": true,
+		"pools.tls.ca": true, "pools.servers.connection.tls.ca": true, "pools.servers_by_dns.connection.tls.ca": true,
+	})
+})
+
+// DamagedPEM returns an error for each text with a damaged PEM block, unless the present configuration has the same text
+// in the same place. It is not a part of Validate, since earlier releases stored such texts.
+func (c Config) DamagedPEM(present Config) (errs diag.FieldErrors) {
+	stored := map[string]string{}
+	pemFields().MapTexts(present, func(_ bool, at schema.Trail, text string) string {
+		stored[at.Named()] = text
+		return text
+	})
+	pemFields().MapTexts(c, func(_ bool, at schema.Trail, text string) string {
+		if stored[at.Named()] != text {
+			if err := pemtext.Damage(text); err != nil {
+				errs.Add(diag.FieldError{Path: at.Path(), Message: err.Error()})
+			}
+		}
+		return text
+	})
+	return errs
 }
 
 // parsedChain holds the parts of a chain that the checks need. Whole certificates would take too much memory.

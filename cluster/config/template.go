@@ -266,7 +266,8 @@ var literalHeaders = sync.OnceValue(func() *schema.TextFields[Config, string] {
 })
 
 // UnexpandedVariables returns an error for each variable in a header that would be sent literally, and for each
-// placeholder in a credential. It is not a part of Validate, since earlier releases stored such texts: those of the present configuration may stay.
+// placeholder in a credential, and those of DamagedPEM.
+// It is not a part of Validate, since earlier releases stored such texts: those of the present configuration may stay.
 func (c Config) UnexpandedVariables(present Config) (errs diag.FieldErrors) {
 	stored := sync.OnceValue(func() map[string]bool {
 		all := map[string]bool{}
@@ -287,5 +288,5 @@ func (c Config) UnexpandedVariables(present Config) (errs diag.FieldErrors) {
 	if len(errs) > 0 {
 		return errs
 	}
-	return c.unresolvedCredentials(present)
+	return append(c.unresolvedCredentials(present), c.DamagedPEM(present)...)
 }

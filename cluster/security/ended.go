@@ -7,7 +7,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,6 +15,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 )
 
 // Once a cluster has replaced its CA, a node that was away trusts no member any more, and no member trusts it.
@@ -64,19 +65,16 @@ func endOf(cert *x509.Certificate) string {
 // readEnds returns the notices that a node keeps, the oldest first. It leaves out what is damaged, since a node
 // can do without them.
 func readEnds(dir string) (ends []*x509.Certificate, err error) {
-	rest, err := os.ReadFile(filepath.Join(Path(dir), caEndedFile))
+	text, err := os.ReadFile(filepath.Join(Path(dir), caEndedFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read the retirement notices of earlier CAs: %w", err)
 	}
-	for {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			return ends, nil
-		}
+	for _, block := range pemtext.Read(text).Blocks {
 		if cert, err := x509.ParseCertificate(block.Bytes); err == nil && endOf(cert) != "" {
 			ends = append(ends, cert)
 		}
 	}
+	return ends, nil
 }
 
 // endOthers has all CAs but one sign the notice of their end. Their keys must still be there.

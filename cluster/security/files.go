@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/pharos-lb/pharos/cluster/atomicfile"
+	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 )
 
 // The files of DIR/security. RenewIfDue and Reissue replace those of the node, and a rotation those of the
@@ -163,8 +164,8 @@ func encodeCertificate(der []byte) []byte {
 }
 
 func decodeCertificate(data []byte) (*x509.Certificate, error) {
-	block, rest := pem.Decode(data)
-	if block == nil || block.Type != "CERTIFICATE" || len(rest) != 0 {
+	block := pemtext.Only(data, "CERTIFICATE")
+	if block == nil {
 		return nil, fmt.Errorf("not one PEM certificate: %w", ErrCorrupt)
 	}
 	cert, err := x509.ParseCertificate(block.Bytes)

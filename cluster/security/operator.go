@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/pharos-lb/pharos/cluster/boundedfile"
+	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
@@ -185,6 +186,10 @@ func LoadOperator(dir string) (*Operator, error) {
 }
 
 func parseOperator(data []byte) (*Operator, error) {
+	data = pemtext.Tidy(data)
+	if err := pemtext.Read(data).Damage; err != nil {
+		return nil, fmt.Errorf("%w: the file %w", ErrCorrupt, err)
+	}
 	cert, err := tls.X509KeyPair(data, data) // uses the first certificate and the key
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)

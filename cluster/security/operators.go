@@ -3,7 +3,6 @@ package security
 import (
 	"bytes"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/atomicfile"
+	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
@@ -131,7 +131,7 @@ func (id *Identity) Operators() ([]Caller, error) {
 }
 
 func readOperator(data []byte) (Caller, error) {
-	block, _ := pem.Decode(data)
+	block := pemtext.First(data)
 	if block == nil {
 		return Caller{}, ErrCorrupt
 	}

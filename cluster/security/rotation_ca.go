@@ -14,25 +14,25 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
 // readAuthorities returns the certificates and the sealed keys in the file that exists while the CA is
 // replaced. Without a rotation, there are none.
 func readAuthorities(dir string) (certs []*x509.Certificate, sealed [][]byte, err error) {
-	rest, err := os.ReadFile(filepath.Join(Path(dir), caBothFile))
+	text, err := os.ReadFile(filepath.Join(Path(dir), caBothFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, nil
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("read the CAs of a rotation: %w", err)
 	}
-	for len(bytes.TrimSpace(rest)) > 0 {
-		block, next := pem.Decode(rest)
-		if block == nil {
-			return nil, nil, fileError(dir, caBothFile, fmt.Errorf("not PEM: %w", ErrCorrupt))
-		}
-		rest = next
+	bundle := pemtext.Read(text)
+	if bundle.Damage != nil || len(bytes.TrimSpace(bundle.Rest)) > 0 {
+		return nil, nil, fileError(dir, caBothFile, fmt.Errorf("not PEM: %w", ErrCorrupt))
+	}
+	for _, block := range bundle.Blocks {
 		if block.Type == sealedType {
 			sealed = append(sealed, pem.EncodeToMemory(block))
 			continue

@@ -6,6 +6,8 @@ import (
 	"crypto/cipher"
 	"encoding/pem"
 	"fmt"
+
+	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 )
 
 const (
@@ -37,8 +39,8 @@ func sealKey(clusterKey []byte, purpose, clusterID string, key crypto.PrivateKey
 
 // unseal decrypts what seal has encrypted.
 func unseal(clusterKey []byte, purpose, clusterID string, sealed []byte) ([]byte, error) {
-	block, rest := pem.Decode(sealed)
-	if block == nil || block.Type != sealedType || len(rest) != 0 {
+	block := pemtext.Only(sealed, sealedType)
+	if block == nil {
 		return nil, fmt.Errorf("not one PEM block of type %q: %w", sealedType, ErrCorrupt)
 	}
 	aead, err := newAEAD(clusterKey)

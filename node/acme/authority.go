@@ -25,6 +25,7 @@ import (
 	rfc8555 "github.com/mholt/acmez/v3/acme"
 
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 )
 
 // The protocol is that of acmez, on which certmagic is built. certmagic itself keeps certificates and locks
@@ -202,7 +203,7 @@ func keyType(public any) config.ACMEKeyType {
 }
 
 func parseKey(text string) (crypto.Signer, error) {
-	block, _ := pem.Decode([]byte(text))
+	block := pemtext.First([]byte(text))
 	if block == nil {
 		return nil, errors.New("the order's key is not PEM")
 	}

@@ -5,13 +5,13 @@ import (
 	"crypto/x509"
 	"encoding/hex"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
@@ -90,7 +90,7 @@ func earlier(a, b time.Time) time.Time {
 
 // Leaf parses the first certificate of a chain in PEM. It returns nil if there is none.
 func Leaf(chain string) *x509.Certificate {
-	block, _ := pem.Decode([]byte(chain))
+	block := pemtext.First([]byte(chain))
 	if block == nil {
 		return nil
 	}

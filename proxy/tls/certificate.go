@@ -9,13 +9,13 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 	"github.com/pharos-lb/pharos/proxy/policy"
 )
 
@@ -134,11 +134,7 @@ func standIn(c Certificate) (*entry, error) {
 
 func parseChain(chainPEM []byte) ([]*x509.Certificate, error) {
 	var chain []*x509.Certificate
-	for rest := chainPEM; ; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
-		}
+	for _, block := range pemtext.Read(chainPEM).Blocks {
 		if block.Type != "CERTIFICATE" {
 			continue
 		}
@@ -165,11 +161,7 @@ func describe(cert *x509.Certificate) string {
 }
 
 func parseKey(keyPEM []byte) (crypto.Signer, error) {
-	for rest := keyPEM; ; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			return nil, errors.New("has no PEM block of a private key")
-		}
+	for _, block := range pemtext.Read(keyPEM).Blocks {
 		var key any
 		var err error
 		switch block.Type {
@@ -191,6 +183,7 @@ func parseKey(keyPEM []byte) (crypto.Signer, error) {
 		}
 		return signer, nil
 	}
+	return nil, errors.New("has no PEM block of a private key")
 }
 
 // rank returns the preference of a certificate among those for the same name. ECDSA

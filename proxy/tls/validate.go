@@ -3,11 +3,11 @@ package tls
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 	"github.com/pharos-lb/pharos/proxy/policy"
 )
 
@@ -82,11 +82,8 @@ func ValidateTicketKeys(keys []TicketKey) error {
 // parsePool parses the PEM certificates of certificate authorities.
 func parsePool(pemBytes []byte) (*x509.CertPool, error) {
 	pool := x509.NewCertPool()
-	for n := 1; ; n++ {
-		var block *pem.Block
-		if block, pemBytes = pem.Decode(pemBytes); block == nil {
-			return pool, nil
-		}
+	for i, block := range pemtext.Read(pemBytes).Blocks {
+		n := i + 1
 		cert, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
 			return nil, fmt.Errorf("certificate %d cannot be read: %w", n, err)
@@ -96,4 +93,5 @@ func parsePool(pemBytes []byte) (*x509.CertPool, error) {
 		}
 		pool.AddCert(cert)
 	}
+	return pool, nil
 }

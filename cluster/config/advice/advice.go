@@ -32,6 +32,9 @@ func ForChange(present, c config.Config, members []string) []string {
 	for path := range PlainKeys(c) {
 		all = append(all, path+" "+plainKeysProblem)
 	}
+	for _, e := range c.DamagedPEM(config.Config{}) { // It is a stored text, since a new one is refused.
+		all = append(all, e.Path+" "+e.Message)
+	}
 	for i := range c.Pools {
 		p := &c.Pools[i]
 		if h := p.HealthCheck; p.Balance == config.BalanceActivePassive && h != nil && h.Postgres != nil && h.Postgres.Role == "" && h.Postgres.Password == "" {

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 	"unicode"
 
+	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 	"github.com/pharos-lb/pharos/cluster/config/yamldoc"
 )
 
@@ -21,7 +21,7 @@ func hasPEM(n yamldoc.Node) bool {
 
 // pemEntries returns the blocks of a PEM text. The ID of each is its type, a newline and its bytes.
 func pemEntries(text string) (all []listEntry) {
-	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+	for _, block := range pemtext.Read([]byte(text)).Blocks {
 		all = append(all, listEntry{id: block.Type + "\n" + string(block.Bytes), place: len(all) + 1})
 	}
 	return all

@@ -2,12 +2,12 @@ package grant
 
 import (
 	"crypto/x509"
-	"encoding/pem"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/config/formats"
+	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 )
 
 // Hosts has the owner of each granted host name, address or wildcard. As in routes, a wildcard stands for one label or more.
@@ -36,7 +36,7 @@ func (h Hosts) Wider(host string) (wildcard, owner string) {
 
 // CertificateNames returns the hosts for which some client accepts the first certificate of a chain in PEM, spelled as in routes.
 func CertificateNames(chain string) (names []string) {
-	block, _ := pem.Decode([]byte(chain))
+	block := pemtext.First([]byte(chain))
 	if block == nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-// Package pemtext parses the certificates and keys that a configuration has as PEM. Its messages contain no
+// Package pemtext is the reader of all PEM, and parses the certificates and keys of a configuration. Its messages contain no
 // part of them, and so leave out the errors of crypto/x509.
 package pemtext
 
@@ -11,25 +11,17 @@ import (
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/asn1"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"strings"
 )
 
 // Certificates parses the certificates of a PEM text. The string is the reason if this is not
-// possible, or "".
+// possible, or "". A damaged block before a readable one is no reason, since stored texts have such: see [Damage].
 func Certificates(s string) ([]*x509.Certificate, string) {
 	var all []*x509.Certificate
-	rest := []byte(s)
-	for len(bytes.TrimSpace(rest)) > 0 {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			if len(all) == 0 {
-				return nil, "must be PEM, which begins with -----BEGIN CERTIFICATE-----"
-			}
-			return nil, fmt.Sprintf("has text after certificate %d that is not PEM", len(all))
-		}
+	bundle := Read([]byte(s))
+	for _, block := range bundle.Blocks {
 		if strings.Contains(block.Type, "PRIVATE KEY") {
 			return nil, "contains a private key: move it to key, and create a new one if others have seen it"
 		}
@@ -42,8 +34,13 @@ func Certificates(s string) ([]*x509.Certificate, string) {
 		}
 		all = append(all, cert)
 	}
-	if len(all) == 0 {
+	switch {
+	case isBlank([]byte(s)):
 		return nil, "must have at least one certificate"
+	case len(all) == 0:
+		return nil, orDamage(s, "must be PEM, which begins with -----BEGIN CERTIFICATE-----")
+	case !isBlank(bundle.Rest):
+		return nil, orDamage(s, fmt.Sprintf("has text after certificate %d that is not PEM", len(all)))
 	}
 	return all, ""
 }
@@ -58,7 +55,8 @@ func Chain(s string) ([]*x509.Certificate, string) {
 	}
 	for i, cert := range chain[:len(chain)-1] {
 		if !Issued(cert, chain[i+1]) {
-			return nil, fmt.Sprintf("certificate %d was not issued by certificate %d: the leaf comes first, then each one's issuer", i+1, i+2)
+			reason := fmt.Sprintf("certificate %d was not issued by certificate %d: the leaf comes first, then each one's issuer", i+1, i+2)
+			return nil, orDamage(s, reason)
 		}
 	}
 	return chain, notServing(chain[0])
@@ -99,16 +97,19 @@ const minRSA = 2048 // bits
 // PrivateKey parses a private key in clear text. The string is the reason if this is not possible,
 // or "".
 func PrivateKey(s string) (crypto.Signer, string) {
-	block, rest := pem.Decode([]byte(s))
-	if block != nil && block.Type == "EC PARAMETERS" { // "openssl ecparam -genkey" writes this block before the key.
-		block, rest = pem.Decode(rest)
+	bundle := Read([]byte(s))
+	blocks := bundle.Blocks
+	if len(blocks) > 0 && blocks[0].Type == "EC PARAMETERS" { // "openssl ecparam -genkey" writes this block before the key.
+		blocks = blocks[1:]
 	}
+	if len(blocks) == 0 {
+		return nil, orDamage(s, "must be a private key in PEM, or sealed")
+	}
+	block := blocks[0]
 	switch {
-	case block == nil:
-		return nil, "must be a private key in PEM, or sealed"
 	case block.Type == "ENCRYPTED PRIVATE KEY", block.Headers["Proc-Type"] != "":
 		return nil, "is encrypted with a passphrase: decrypt it first; the cluster encrypts it again when it stores it"
-	case len(bytes.TrimSpace(rest)) > 0:
+	case len(blocks) > 1, !isBlank(bundle.Rest):
 		return nil, "has more than a private key"
 	}
 	var key any

@@ -1,7 +1,6 @@
 package pemtext
 
 import (
-	"bytes"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
@@ -16,11 +15,8 @@ import (
 // is the reason if this is not possible, or "".
 func PublicKeys(s string) ([]crypto.PublicKey, string) {
 	var all []crypto.PublicKey
-	for rest := []byte(s); len(all) == 0 || len(bytes.TrimSpace(rest)) > 0; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			return nil, "must be PEM, which begins with -----BEGIN PUBLIC KEY----- or -----BEGIN CERTIFICATE-----"
-		}
+	bundle := Read([]byte(s))
+	for _, block := range bundle.Blocks {
 		if strings.Contains(block.Type, "PRIVATE KEY") {
 			return nil, "contains a private key: replace it with the output of openssl pkey -pubout"
 		}
@@ -30,8 +26,11 @@ func PublicKeys(s string) ([]crypto.PublicKey, string) {
 		}
 		all = append(all, key)
 	}
-	if strings.Count(s, "-----BEGIN") != len(all) { // pem.Decode skips a damaged block.
-		return nil, "has a damaged PEM block: copy the key again"
+	switch {
+	case len(all) == 0, !isBlank(bundle.Rest):
+		return nil, orDamage(s, "must be PEM, which begins with -----BEGIN PUBLIC KEY----- or -----BEGIN CERTIFICATE-----")
+	case strings.Count(s, "-----BEGIN") != len(all): // The previous release reads no key at all from such a text.
+		return nil, orDamage(s, "has a PEM block in a comment: remove it")
 	}
 	return all, ""
 }

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 )
 
 func TestPEMFilesAsPeopleHaveThem(t *testing.T) {
@@ -38,6 +40,12 @@ func TestPEMFilesAsPeopleHaveThem(t *testing.T) {
 	var bundle string
 	for i := range 150 {
 		bundle += issue(fmt.Sprint(i), fmt.Sprint(i))
+	}
+	for _, text := range []string{leaf + middle[1:] + root, leaf + middle + key[:60]} {
+		got, _ := Chain([]byte(text))
+		if _, reason := pemtext.Certificates(got); !strings.Contains(reason, "damaged") || got != Certificates([]byte(text)) {
+			t.Errorf("the check says %q of a damaged file:\n%s", reason, got)
+		}
 	}
 	for name, tt := range map[string]struct{ text, note string }{
 		"the key last":               {text: chain + key},

@@ -19,7 +19,7 @@ import (
 
 // pemBlocks returns the blocks of a file whose type has an ending.
 func pemBlocks(data []byte, ending string) (all []*pem.Block) {
-	for block, rest := pem.Decode(PlainText(data)); block != nil; block, rest = pem.Decode(rest) {
+	for _, block := range pemtext.Read(pemtext.Tidy(data)).Blocks {
 		if strings.HasSuffix(block.Type, ending) {
 			all = append(all, block)
 		}
@@ -36,7 +36,16 @@ func PrivateKey(data []byte) string {
 }
 
 // Certificates returns each certificate of a PEM file once.
-func Certificates(data []byte) string { return asPEM(distinctCertificates(data)) }
+func Certificates(data []byte) string { return asPEM(distinctCertificates(data)) + damageOf(data) }
+
+// damageOf returns a block that the document's check refuses if a file has a damaged one, and "" otherwise. The file's
+// own block may be a part of a private key.
+func damageOf(data []byte) string {
+	if err := pemtext.Read(pemtext.Tidy(data)).Damage; err != nil {
+		return fmt.Sprintf("-----BEGIN CERTIFICATE-----\nThe imported file %v.\n", err)
+	}
+	return ""
+}
 
 // maxSignatures limits the work for a file in which many certificates have the same name.
 const maxSignatures = 64
@@ -45,6 +54,9 @@ const maxSignatures = 64
 // a file in their order, and browsers choose from them, but Pharos accepts only a chain. The note names the certificates
 // that are left out, and is empty if there are none.
 func Chain(data []byte) (chain, note string) {
+	if damageOf(data) != "" {
+		return Certificates(data), ""
+	}
 	all := distinctCertificates(data)
 	parsed := make([]*x509.Certificate, len(all))
 	for i, der := range all {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net"
 	"os"
@@ -45,14 +44,11 @@ func (c Syslog) dial(ctx context.Context, name *hostwatch.Watch) (net.Conn, erro
 	}
 	options := &tls.Config{MinVersion: tls.VersionTLS12}
 	if c.CA != "" {
-		pem, err := pemfile.Read(c.CA)
+		roots, err := pemfile.ReadCAs(c.CA)
 		if err != nil {
 			return nil, fmt.Errorf("read the certificates for the syslog server: %w", err)
 		}
-		options.RootCAs = x509.NewCertPool()
-		if !options.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("read the certificates for the syslog server: %s has none in PEM", c.CA)
-		}
+		options.RootCAs = roots
 	}
 	if c.Certificate != "" {
 		own, err := c.ownCertificate()

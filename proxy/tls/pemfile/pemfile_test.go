@@ -1,51 +1,38 @@
 package pemfile
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
 	"encoding/pem"
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
 
-func block(content string) string {
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte(content)}))
-}
-
-// contents returns what package pem finds in the clean text, or the error.
-func contents(text string) string {
-	rest, err := Clean([]byte(text))
+func TestAFileOfCAsIsReadWholeOrRefused(t *testing.T) {
+	public, key, _ := ed25519.GenerateKey(nil) // The system's source of randomness cannot fail.
+	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, public, key)
 	if err != nil {
-		return err.Error()
+		t.Fatal(err)
 	}
-	var all []string
-	for b, rest := pem.Decode(rest); b != nil; b, rest = pem.Decode(rest) {
-		all = append(all, string(b.Bytes))
-	}
-	return strings.Join(all, " ")
-}
-
-func TestFilesAsTheyAreSaved(t *testing.T) {
-	a, b := block("first"), block("second")
-	for _, tt := range []struct{ name, text, want string }{
-		{"clean", a + b, "first second"},
-		{"with CRLF", strings.ReplaceAll(a+b, "\n", "\r\n"), "first second"},
-		{"with byte order marks", "\uFEFF" + a + "\uFEFF" + b, "first second"},
-		{"joined without line ends", strings.TrimSpace(a) + strings.TrimSpace(b), "first second"},
-		{"with text around the blocks", "subject=a\n" + a + "\n# b\n" + b + "end", "first second"},
-		{"with a block that is commented out", "#" + strings.ReplaceAll(a, "\n", "\n#") + "\n" + b, "second"},
-		{"with a damaged block", strings.Replace(a, "=", "!", 1) + b, "block 1 is cut off or damaged"},
-		{"in UTF-16", "\xff\xfe" + strings.Join(strings.Split(a+b, ""), "\x00") + "\x00", "first second"},
+	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	lines := strings.SplitAfter(ca, "\n")
+	for text, want := range map[string]string{
+		"\uFEFF  " + strings.ReplaceAll(ca, "\n", "\r\n  "): "<nil>",
+		ca[:100] + "\n" + ca:                        "block 1 is cut off",
+		ca + strings.Join(lines[1:], ""):            "block 2 lacks a correct BEGIN line",
+		lines[0] + strings.Join(lines[2:], "") + ca: "block 1 is not an X.509 certificate",
+		"# empty\n": "has none in PEM",
 	} {
-		if got := contents(tt.text); got != tt.want && !strings.HasSuffix(got, ": "+tt.want) {
-			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
+		path := filepath.Join(t.TempDir(), "ca.pem")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
 		}
-	}
-}
-
-func TestAFileThatEndsWithinABlockIsRefused(t *testing.T) {
-	a, b := block("first"), block("second")
-	for n := len(begin); n < len(b)-1; n++ {
-		if got := contents(a + b[:n]); !strings.Contains(got, "block 2 is cut off") {
-			t.Errorf("with %d bytes of the second block: got %q", n, got)
+		if _, err := ReadCAs(path); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %q for\n%s", err, want, text)
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"math/big"
@@ -16,7 +15,7 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 	tag "golang.org/x/crypto/cryptobyte/asn1"
 
-	"github.com/pharos-lb/pharos/proxy/tls/pemfile"
+	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 )
 
 // serial is a certificate's serial number. RFC 5280 section 4.1.2.2 allows 20 bytes; a longer one
@@ -57,19 +56,16 @@ var (
 	reasonID = asn1.ObjectIdentifier{2, 5, 29, 21}
 )
 
-// split returns the lists of a text in PEM, or the one in DER.
-func split(data []byte) (lists [][]byte, err error) {
+// split returns the lists of a text in PEM, or the one in DER. tolerated is a kind of damage that is no error, or nil.
+func split(data []byte, tolerated error) (lists [][]byte, err error) {
 	if !bytes.Contains(data, []byte("-----BEGIN ")) && len(data) > 0 && data[0] == 0x30 { // an ASN.1 sequence
 		return [][]byte{data}, nil
 	}
-	if data, err = pemfile.Clean(data); err != nil {
-		return nil, err
+	bundle := pemtext.Read(pemtext.Tidy(data))
+	if bundle.Damage != nil && !errors.Is(bundle.Damage, tolerated) {
+		return nil, bundle.Damage
 	}
-	for {
-		var block *pem.Block
-		if block, data = pem.Decode(data); block == nil {
-			break
-		}
+	for _, block := range bundle.Blocks {
 		if block.Type != "X509 CRL" {
 			return nil, fmt.Errorf("has a PEM block %q after %d revocation list(s): write revocation lists only", block.Type, len(lists))
 		}

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 	"github.com/pharos-lb/pharos/proxy/policy"
 	"github.com/pharos-lb/pharos/proxy/reload"
 	"github.com/pharos-lb/pharos/proxy/step"
@@ -63,7 +63,7 @@ func New(k *reload.Reloader, log *slog.Logger, ca []byte, c Config) (*Lists, err
 
 func newLists(log *slog.Logger, ca []byte, c Config) *Lists {
 	l := &Lists{config: c, ca: ca, log: log}
-	for block, rest := pem.Decode(ca); block != nil; block, rest = pem.Decode(rest) {
+	for _, block := range pemtext.Read(ca).Blocks {
 		if cert, err := x509.ParseCertificate(block.Bytes); err == nil { // else package tls reports it
 			l.authorities = append(l.authorities, cert)
 		}
@@ -89,7 +89,8 @@ func (l *Lists) Files() []string { return l.config.Files }
 func (l *Lists) Make(file reload.Read) (certificates int, err error) {
 	known := make([][]*list, len(l.authorities))
 	if len(l.config.PEM) > 0 {
-		if err := l.add(known, l.config.PEM); err != nil {
+		// Earlier releases stored lists without their BEGIN line. The cluster refuses new ones.
+		if err := l.add(known, l.config.PEM, pemtext.ErrNoBeginning); err != nil {
 			return 0, &policy.FieldError{Field: "client_crl", Reason: err.Error()}
 		}
 	}
@@ -99,7 +100,7 @@ func (l *Lists) Make(file reload.Read) (certificates int, err error) {
 			if err != nil {
 				return err
 			}
-			return l.add(known, data)
+			return l.add(known, data, nil)
 		})
 		if err != nil {
 			return 0, err
@@ -164,8 +165,8 @@ func sameAuthority(a, b *x509.Certificate) bool {
 
 // add adds the lists in data to those of their CAs. Of several for the same certificates,
 // the latest counts.
-func (l *Lists) add(known [][]*list, data []byte) error {
-	all, err := split(data)
+func (l *Lists) add(known [][]*list, data []byte, tolerated error) error {
+	all, err := split(data, tolerated)
 	if err != nil {
 		return err
 	}

@@ -3,12 +3,12 @@ package configcmd
 import (
 	"cmp"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"io"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/views"
 )
@@ -110,7 +110,7 @@ func certificateTable(w io.Writer, config config.Config) {
 	row("OWNER", "CERTIFICATE", "FOR", "ENDS", "OCSP")
 	for _, c := range config.Certificates {
 		names, ends := "?", "?"
-		if block, _ := pem.Decode([]byte(c.Chain)); block != nil {
+		if block := pemtext.First([]byte(c.Chain)); block != nil {
 			if leaf, err := x509.ParseCertificate(block.Bytes); err == nil {
 				names, ends = subjects(leaf), cli.Time(&leaf.NotAfter)
 			}

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/pharos-lb/pharos/cluster/boundedfile"
+	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 	"github.com/pharos-lb/pharos/cluster/config/yamldoc"
 )
 
@@ -34,6 +35,9 @@ func (missing) Is(target error) bool { return target == fs.ErrNotExist }
 func (r *resolver) value(kind, name string, u use) (string, error) {
 	if u == refused {
 		return "", errors.New("cannot be used here: references are for secrets, credentials and PEM texts")
+	}
+	if r.size > yamldoc.MaxDocument { // Each further reference could read a large file.
+		return "", errors.New("makes the document too large")
 	}
 	read := r.fromFile
 	if kind == "env" {
@@ -67,7 +71,7 @@ func Value(raw []byte) (string, error) {
 	case !utf8.ValidString(value):
 		return "", errors.New("is not text: a key or certificate must be in PEM, and other secrets in UTF-8")
 	case strings.Contains(value, "-----BEGIN "):
-		value += "\n"
+		value = pemtext.Respell(value + "\n")
 	}
 	return value, nil
 }
