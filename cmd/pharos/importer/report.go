@@ -62,7 +62,8 @@ func AccessWarning(entries []Entry) string {
 	const most = 10
 	var places []string
 	for _, e := range entries {
-		if (e.Outcome == Lost && e.Note != AuthAnswer || e.Note == InLostBlock) && (e.Refuses || Restricts(e.Text)) {
+		lost := e.Outcome == Lost && e.Note != AuthAnswer || e.Note == InLostBlock
+		if lost && (e.Refuses || Restricts(e.Text) || strings.HasPrefix(e.Note, scripted)) {
 			places = append(places, fmt.Sprintf("%s:%d", e.At.File, e.At.Line))
 		}
 	}

@@ -58,7 +58,8 @@ func lossOf(t *testing.T, format importer.Format, text string) string {
 	if err == nil {
 		_, err = config.Parse("example", document)
 	}
-	if err != nil {
+	undecided := slices.ContainsFunc(draft.Entries, func(e importer.Entry) bool { return strings.Contains(e.Note, "incomplete auth") })
+	if (err != nil) != undecided {
 		t.Errorf("%v\n%s", err, text)
 	}
 	for _, e := range draft.Entries {

@@ -123,14 +123,14 @@ func TestImportAsksBeforeItReplacesAFile(t *testing.T) {
 
 func TestImportReportsToPrograms(t *testing.T) {
 	t.Parallel()
-	name := files(t, oldFile+"  # f\xfcr Lua\n  http-request lua.check\n")[0]
+	name := files(t, oldFile+"  # f\xfcr Lua\n  http-response lua.check\n")[0]
 	stdout, stderr, code := pharos(t, "", "import", name, "--vip", "192.0.2.10", "--report", "json")
 	var report []map[string]any
 	if err := json.Unmarshal([]byte(stderr), &report); code != 0 || !strings.Contains(stdout, "r Lua\n") || !utf8.ValidString(stdout) || err != nil {
 		t.Fatalf("exit code %d, %v\n%s", code, err, stderr)
 	}
 	last := report[len(report)-1]
-	if last["file"] != name || last["line"] != 11.0 || last["text"] != "http-request lua.check" || last["outcome"] != "not possible" || last["note"] == "" {
+	if last["file"] != name || last["line"] != 11.0 || last["text"] != "http-response lua.check" || last["outcome"] != "not possible" || last["note"] == "" {
 		t.Errorf("the last line is %v", last)
 	}
 	stdout, strict, code := pharos(t, "", "import", name, "--vip", "192.0.2.10", "--report", "json", "--strict")

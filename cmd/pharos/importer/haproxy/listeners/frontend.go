@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cmd/pharos/importer"
@@ -131,9 +130,9 @@ func (c *Converter) serve(s *cfg.Section, l *importer.Listener, b resolve.Bind) 
 	scripted := c.isScripted(s) // This comes first, since a line keeps its first reason.
 	if !s.IsHTTP() && !c.upgrades(s) {
 		c.serveTCP(s, l, b)
-		if scripted { // A TCP listener has no auth that could stand for the script.
+		if scripted {
 			for _, made := range c.Draft.Listeners[first:] {
-				made.Allow, made.Deny = nil, importer.Everyone()
+				made.AwaitDecision()
 			}
 		}
 		nowhere := l.Pool == "" && len(l.ServerNames)+len(l.ConnectionRoutes) == 0 && l.Others == nil && l.FirstBytes == nil && !l.Protocol.HTTP()
@@ -166,13 +165,13 @@ func (c *Converter) serve(s *cfg.Section, l *importer.Listener, b resolve.Bind) 
 
 // isScripted reports whether a script decides which connections a frontend or its backends serve, and reports those lines.
 func (c *Converter) isScripted(s *cfg.Section) (scripted bool) {
-	if !c.File.AnyLine("mentions Lua", func(d *directive.Directive) bool { return strings.Contains(cfg.TextOf(d), "lua.") }) {
+	if !resolve.HasScripts(c.File) {
 		return false
 	}
 	c.Draft.Spend(s.Head.At, len(c.File.Sections)/16)
 	for _, in := range c.File.Sections {
 		if in == s || in.Kind != "frontend" && !in.IsHTTP() && cfg.LeadsTo(s, in) {
-			for _, line := range in.Named("tcp-request", "use_backend") {
+			for _, line := range in.Named("tcp-request", "tcp-response", "use_backend", "use-server", "filter") {
 				scripted = c.rules.Scripted(in, line) != nil || scripted
 			}
 		}

@@ -134,7 +134,7 @@ func outcomeOfSection(s *cfg.Section) (importer.Outcome, string) {
 }
 
 // markRefusals marks lines in the finished report that refuse clients, although their text does not show it: a use_backend
-// whose backend exists only for that, and a call of an auth script. If such a line is lost, the operator must be warned.
+// whose backend exists only for that, and a call of a script. If such a line is lost, the operator must be warned.
 func (c *reporter) markRefusals() {
 	refusing := map[string]bool{}
 	for _, s := range c.File.Sections {
@@ -144,8 +144,8 @@ func (c *reporter) markRefusals() {
 	}
 	lines := map[importer.Position]bool{}
 	for _, s := range c.File.Sections {
-		for _, line := range s.Named("use_backend", "http-request", "tcp-request") {
-			if line.Words[0] == "use_backend" && refusing[line.Arg(1)] || resolve.CallsAuthScript(line) {
+		for _, line := range s.Named("use_backend", "http-request", "tcp-request", "filter") {
+			if line.Words[0] == "use_backend" && refusing[line.Arg(1)] || resolve.HandsToScript(line) {
 				lines[line.At] = true
 			}
 		}

@@ -33,17 +33,29 @@ func LuaLoss(name string) error {
 	return loss.Error("Pharos does not run Lua: move the logic to a server, which a route can also call with auth.forward")
 }
 
-// CallsAuthScript reports whether a rule calls a script that seems to decide who gets in.
-func CallsAuthScript(line *directive.Directive) bool {
-	name := strings.ToLower(LuaAction(line))
-	return strings.Contains(name, "auth") || strings.Contains(name, "jwt")
+// HandsToScript reports whether a line gives requests or connections to a Lua action, service or filter, or to an SPOE
+// agent. Any of them may refuse a client, whatever its name is.
+func HandsToScript(line *directive.Directive) bool {
+	if line.Words[0] == "filter" {
+		return line.Arg(1) == "spoe" || strings.HasPrefix(line.Arg(1), "lua.")
+	}
+	return LuaAction(line) != "" && cfg.StageOf(line.Words[0], true) == cfg.OnRequest
+}
+
+// HasScripts reports whether any line of a file calls Lua or SPOE.
+func HasScripts(f *cfg.File) bool {
+	return f.AnyLine("calls a script", func(d *directive.Directive) bool {
+		return HandsToScript(d) || callsLua().MatchString(cfg.TextOf(d))
+	})
 }
 
 // LuaAction returns the words by which a rule calls a Lua action or service, or "".
 func LuaAction(line *directive.Directive) string {
 	switch action := line.Arg(1); {
-	case line.Words[0] == "tcp-request" && strings.HasPrefix(line.Arg(2), "lua."):
+	case strings.HasPrefix(line.Words[0], "tcp-re") && strings.HasPrefix(line.Arg(2), "lua."):
 		return line.Arg(2)
+	case line.Words[0] == "tcp-request" && (line.Arg(2) == "lua" || line.Arg(2) == "use-service" && strings.HasPrefix(line.Arg(3), "lua.")):
+		return line.Arg(2) + " " + line.Arg(3)
 	case !strings.HasPrefix(line.Words[0], "http-"):
 	case strings.HasPrefix(action, "lua."):
 		return action
@@ -56,19 +68,35 @@ func LuaAction(line *directive.Directive) string {
 // ReadsScript reports whether a line, or an ACL that it names, may read the result of a script: by a Lua sample or
 // converter, or by a variable, since a script can set any of them.
 func ReadsScript(f *cfg.File, s *cfg.Section, line *directive.Directive) bool {
-	if !f.AnyLine("runs Lua in a rule", func(d *directive.Directive) bool {
-		return !slices.Contains(d.Words, "use-service") && (LuaAction(d) != "" || callsLua().MatchString(cfg.TextOf(d)))
-	}) {
+	if !setsVariables(f) {
 		return false
 	}
-	reads := func(d *directive.Directive) bool {
-		text := cfg.TextOf(d)
-		return callsLua().MatchString(text) || variable().MatchString(text)
-	}
+	reads := func(d *directive.Directive) bool { return readsScript(cfg.TextOf(d)) }
 	return reads(line) || slices.ContainsFunc(line.Args(), func(word string) bool {
 		name := strings.TrimLeft(word, "!")
 		return slices.ContainsFunc(s.ACLs[name], reads) || s.Defaults != nil && slices.ContainsFunc(s.Defaults.ACLs[name], reads)
 	})
+}
+
+// ActsByScript reports whether the arguments of a rule, without its condition, may have the result of a script.
+func ActsByScript(f *cfg.File, line *directive.Directive) bool {
+	words := line.Args()
+	if i := slices.IndexFunc(words, func(w string) bool { return w == "if" || w == "unless" }); i >= 0 {
+		words = words[:i]
+	}
+	text := strings.Join(words, " ")
+	return callsLua().MatchString(text) || line.Words[0] == "use_backend" && setsVariables(f) && readsScript(text)
+}
+
+// setsVariables reports whether a script runs before later rules. A service does not, since it ends the request.
+func setsVariables(f *cfg.File) bool {
+	return f.AnyLine("runs a script in a rule", func(d *directive.Directive) bool {
+		return !slices.Contains(d.Words, "use-service") && (LuaAction(d) != "" || HandsToScript(d) || callsLua().MatchString(cfg.TextOf(d)))
+	})
+}
+
+func readsScript(text string) bool {
+	return callsLua().MatchString(text) || variable().MatchString(text)
 }
 
 var (

@@ -32,8 +32,8 @@ func TestFilesOfLua(t *testing.T) {
 		{Name: "no rule calls it", Rules: load + "action.lua", Note: "it does not run on its own"},
 		{Name: "it acts by itself", Rules: load + "task.lua", Lost: "Pharos does not run Lua"},
 		{Name: "no file", Rules: load + "missing.lua", Lost: "the import cannot check whether it also runs on its own"},
-		{Name: "a rule calls it", Rules: "http-request lua.check" + load + "action.lua", Lost: "move the logic to a server"},
-		{Name: "the file's name tells its job", Rules: "http-request lua.check" + load + "JWTverify.lua", Lost: "auth.jwt"},
+		{Name: "a rule calls it", Rules: "http-response lua.check" + load + "action.lua", Lost: "move the logic to a server"},
+		{Name: "the file's name tells its job", Rules: "http-response lua.check" + load + "JWTverify.lua", Lost: "auth.jwt"},
 	})
 }
 
@@ -45,11 +45,11 @@ func TestALuaActionIsALossThatNamesItsReplacement(t *testing.T) {
 		"http-request lua.auth-request a /check":           {"with auth.forward on the routes", true},
 		"http-request lua.auth-intercept a / HEAD * - *":   {"with auth.forward on the routes", true},
 		"http-request lua.jwtverify if { lua.private }":    {"auth.jwt", true},
-		"http-request lua.cors GET * *":                    {"for CORS", false},
+		"http-request lua.cors GET * *":                    {"for CORS", true},
 		"http-response lua.cors":                           {"for CORS", false},
-		"http-request use-service lua.acme-http01 if TRUE": {"certificates.acme", false},
+		"http-request use-service lua.acme-http01 if TRUE": {"certificates.acme", true},
 		"http-request use-service other":                   {"no equivalent of this HAProxy service", false},
-		"http-request lua other":                           {"move the logic to a server", false},
+		"http-request lua other":                           {"move the logic to a server", true},
 	} {
 		t.Run(rule, func(t *testing.T) {
 			_, draft := convert(t, "listen a\nmode http\nbind :80\nserver a 192.0.2.1:80\n"+rule, "", want.advice)
@@ -74,7 +74,7 @@ func TestTheSecretOfAScriptStaysOutOfTheOutput(t *testing.T) {
 }
 
 func TestRoutesThatAScriptProtectsCannotBeAppliedAsTheyAre(t *testing.T) {
-	const check, users = "http-request lua.check\n", "\nuserlist u\nuser a insecure-password b"
+	const check, users = "http-request lua.check if private\n", "\nuserlist u\nuser a insecure-password b"
 	for name, c := range map[string]struct {
 		rules, field string
 		everywhere   bool // Requests outside /private/ get the auth too.
@@ -93,6 +93,19 @@ func TestRoutesThatAScriptProtectsCannotBeAppliedAsTheyAre(t *testing.T) {
 		"a variable with a default":      {"http-request set-var(txn.bad) int(0)\n" + check + "http-request deny if { var(txn.bad) -m int 1 }", "forward", true},
 		"a backend that refuses":         {"use_backend closed if private !{ lua.valid }", "forward", false},
 		"a rule of the backend":          {check + "use_backend b if private\nbackend b\nserver b 192.0.2.2:80\nhttp-request deny unless { var(txn.ok) -m bool }", "forward", false},
+		"an action with any name":        {"http-request lua.gate", "forward", true},
+		"a service":                      {"http-request use-service lua.page if private", "forward", false},
+		"a service in tcp-request":       {"tcp-request content use-service lua.page", "forward", true},
+		"a filter":                       {"filter lua.waf\nhttp-request allow", "forward", true},
+		"SPOE":                           {"filter spoe engine waf config waf.cfg\nhttp-request deny if { var(txn.waf.block) -m bool }", "forward", true},
+		"SPOE in a backend":              {"use_backend b if private\nbackend b\nserver b 192.0.2.2:80\nfilter spoe config a.cfg", "forward", false},
+		"a backend with a challenge":     {"use_backend b if private { lua.bot }\nbackend b\nserver b 192.0.2.2:80", "forward", false},
+		"a script names the backend":     {"use_backend %[lua.choose] if private", "forward", false},
+		"a variable names the backend":   {"http-request set-var(txn.b) lua.choose\nuse_backend %[var(txn.b)]", "forward", true},
+		"another path":                   {"http-request set-path /denied if private { lua.bad }", "forward", false},
+		"a header that a rule tests":     {"http-request set-header X-Bad %[lua.bad]\nhttp-request deny if { hdr(x-bad) 1 }", "forward", true},
+		"a counter":                      {"http-request sc-inc-gpc0(0) if { lua.bad }", "forward", true},
+		"a refused response":             {"http-response deny if { lua.leaks }", "forward", true},
 		"tcp-request":                    {"tcp-request content reject if { lua.bad }", "forward", true},
 		"a password does not replace it": {"http-request lua.auth-request app /\nhttp-request auth unless { http_auth(u) }" + users, "forward", true},
 	} {
@@ -113,24 +126,25 @@ func TestRoutesThatAScriptProtectsCannotBeAppliedAsTheyAre(t *testing.T) {
 func TestRefusalsThatNoScriptDecidesNeedNoAuth(t *testing.T) {
 	haproxytest.CheckCases(t, []haproxytest.Case{
 		{
-			Name: "a variable of set-var", Rules: "http-request lua.cors\nhttp-request set-var(txn.p) path\nhttp-request deny if { var(txn.p) -m beg /private/ }",
+			Name: "a variable of set-var", Rules: "http-response lua.cors\nhttp-request set-var(txn.p) path\nhttp-request deny if { var(txn.p) -m beg /private/ }",
 			Goes: map[string]string{"a/private/x": "403", "a/public": "rest"}, Lost: "CORS",
 		},
-		{Name: "a service sets no variables", Rules: "http-request use-service lua.acme if { path /a }\nhttp-request deny if { var(txn.x) -m bool }", Lost: "txn.x"},
-		{Name: "a script chooses the servers", Rules: "use_backend a if { lua.canary }", Lost: "lua.canary"},
+		{Name: "a header for the servers", Rules: "http-request set-header X-Trace %[lua.trace]", Lost: "lua.trace"},
 	})
 }
 
 func TestATCPListenerThatAScriptProtectsDeniesAllClients(t *testing.T) {
 	const tcp, backend = "frontend f\nbind :22\ndefault_backend b\n", "\nbackend b\nserver a 192.0.2.1:22\n"
 	for _, text := range []string{
-		tcp + "tcp-request content lua.auth" + backend,
+		tcp + "tcp-request content lua.gate" + backend,
+		tcp + "filter spoe config a.cfg" + backend,
+		tcp + "use_backend %[lua.choose]" + backend,
 		tcp + "tcp-request connection reject unless { src,lua.known -m bool }" + backend,
 		tcp + "tcp-request content lua.check" + backend + "tcp-request content reject if { var(sess.bad) -m bool }",
 	} {
-		document, draft := haproxytest.CheckConversion(t, text, "", "deny all clients")
-		if !slices.Equal(draft.Listeners[0].Deny, importer.Everyone()) {
-			t.Errorf("the listener admits clients:\n%s", document)
+		document, draft := convert(t, text, "", "deny all clients")
+		if !slices.Equal(draft.Listeners[0].Deny, importer.Everyone()) || haproxytest.CheckDocument([]byte(document)) == nil {
+			t.Errorf("the listener admits clients, or is valid:\n%s", document)
 		}
 	}
 }

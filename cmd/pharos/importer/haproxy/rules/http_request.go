@@ -106,7 +106,7 @@ func (c *Converter) httpRequest(s *cfg.Section, l *importer.Listener, line *dire
 		when, w.Filters = cond.Join(cond.And, when, matches), filters.PathFilters(name, args)
 		return one(routes.RewriteAction(w)), nil
 	case name == "send-spoe-group":
-		return nil, loss.Error("Pharos does not support SPOE: a route can call a server for each request with auth.forward")
+		return nil, loss.Error(noSPOE)
 	}
 	return nil, loss.Error(name + " has no equivalent")
 }

@@ -39,6 +39,7 @@ type Converter struct {
 
 	byBackend map[*cfg.Section][]*routes.Rule
 	allows    map[*directive.Directive]*cond.Formula        // It has the conditions of http-request allow that use no variables.
+	tested    map[string]bool                               // See isTested.
 	joined    map[*directive.Directive]*directive.Directive // It has the first rule of each list that joinAlike has joined, by each of its lines.
 }
 
@@ -99,7 +100,9 @@ func (c *Converter) requestRules(s *cfg.Section, l *importer.Listener, choice []
 			continue
 		}
 		if r := c.scriptRule(s, line); r != nil {
-			into := map[string]*[]*routes.Rule{"tcp-request": &first, "http-request": &later, "block": &later}[line.Words[0]]
+			into := map[string]*[]*routes.Rule{
+				"filter": &first, "tcp-request": &first, "http-request": &later, "block": &later,
+			}[line.Words[0]]
 			into = cmp.Or(into, &redirects)
 			*into = append(*into, r)
 			continue

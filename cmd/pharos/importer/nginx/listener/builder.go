@@ -95,6 +95,9 @@ func (b *Builder) Add(p request.Place, r config.Route) {
 			b.Say(p.Server.Get("ssl_verify_client"), importer.Lost, "a route cannot require both a client certificate and a password: give this server block its own port or address")
 		}
 	}
+	if p.Script != nil {
+		r.Auth = importer.Undecided(r.Auth)
+	}
 	if last := len(b.listener.Routes) - 1; last >= 0 && b.widen(&b.listener.Routes[last], r) {
 		b.origins = append(b.origins, origin{p.From, last})
 		return

@@ -62,6 +62,8 @@ type Place struct {
 	FirstOnly bool           // No other file is looked for.
 	Index     string         // This file answers for a directory, if try_files names one.
 	Endings   []string       // These suffixes may be added to the path to find a file.
+	// Script is a directive on the way here by which a script can refuse the requests. It may be nil.
+	Script *directive.Directive
 	// Certificate says that clients without a certificate are refused.
 	Certificate bool
 	// Passed has the auth, the waf and the limits of the location in which nginx has looked for a file. They hold as well where

@@ -56,6 +56,9 @@ func LoginOf(at *Scope) (login string) {
 	if realm := at.Value("auth_jwt"); realm != "" && realm != "off" {
 		login += " jwt " + at.Value("auth_jwt_key_file") + at.Value("auth_jwt_key_request")
 	}
+	if d := at.Script(); d != nil {
+		login += " script " + d.At.String()
+	}
 	return login
 }
 

@@ -44,6 +44,9 @@ func NewContext(r *report.Report, regexes *regex.Cache, defined *vars.Definition
 		Mapped: map[string]bool{}, Settable: map[string]bool{}, Answered: map[string]bool{}, AuthPaths: map[string]bool{},
 	}
 	c.findVariables(block.Directive)
+	if block.scripts = findScripts(block.Directive); block.scripts != nil {
+		block.script = block.scripts.in(block.Directive)
+	}
 	addZone := func(d *directive.Directive, option string) {
 		for _, name := range parse.Options(d, option) {
 			c.Zones[parse.BeforeColon(name)] = d

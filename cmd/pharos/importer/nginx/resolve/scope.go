@@ -1,6 +1,7 @@
 package resolve
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -18,6 +19,9 @@ type Scope struct {
 	names nameFilter // It has the names in this block, and in those around it.
 	// Module is grpc, fastcgi or uwsgi if requests go to servers by that module. Its settings begin with this word in place of proxy.
 	Module string
+
+	scripts *scripts             // It is nil if the http or stream block has none.
+	script  *directive.Directive // See Script.
 }
 
 // nameFilter is a Bloom filter with one hash function.
@@ -51,6 +55,9 @@ func NewScope(d *directive.Directive, up *Scope) *Scope {
 		if s.names, s.budget = up.names, up.budget; (d.Name() == "if" || d.Name() == "limit_except") && len(d.All(ProxiedContent...)) == 0 {
 			s.Module = up.Module
 		}
+	}
+	if up != nil && up.scripts != nil {
+		s.scripts, s.script = up.scripts, cmp.Or(up.scripts.in(d), up.script)
 	}
 	for name := range d.Names() {
 		s.names.add(name)

@@ -41,9 +41,19 @@ func (c *content) handle(at *resolve.Scope, p request.Place) {
 	reach(p)
 }
 
+// withScript notes in a place that its requests pass the script of a block, if that has one.
+func withScript(env resolve.Env, at *resolve.Scope, p request.Place) request.Place {
+	if script := at.Script(); script != nil {
+		env.Say(script, importer.Lost, importer.ScriptedRoutes) // A directive keeps its first reason.
+		p.Script = script
+	}
+	return p
+}
+
 // authorize makes the routes for the networks that a block refuses, and calls then for the others. asks says whether
 // these need its login.
 func (c *content) authorize(at *resolve.Scope, p request.Place, then func(p request.Place, asks bool)) {
+	p = withScript(c.Env, at, p)
 	if own := at.List("set_real_ip_from"); !slices.Equal(own, c.Server.List("set_real_ip_from")) {
 		c.Say(own[0], importer.Lost, "trusted proxies cannot be set per location: list the networks in the listener's trusted_sources")
 	}

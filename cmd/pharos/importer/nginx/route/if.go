@@ -32,6 +32,7 @@ type rewriter struct {
 // run follows the steps of a block for the requests of a place. What an if or a rewrite takes away gets
 // routes of its own, which come first.
 func (c *rewriter) run(at *resolve.Scope, p request.Place, steps []*directive.Directive, then request.Next) {
+	p = withScript(c.Env, at, p)
 	for i := 0; i < len(steps); i++ {
 		if c.CasesLeft < 0 {
 			return

@@ -83,6 +83,10 @@ func (c *Converter) Listen(socket *resolve.Socket) {
 	if len(l.Allow)+len(l.Deny) > 0 {
 		proxies.RulesForProxies(v)
 	}
+	if script := v.Script(); script != nil {
+		c.Say(script, importer.Lost, importer.ScriptedListener)
+		l.AwaitDecision()
+	}
 	for _, d := range v.List("limit_conn") {
 		if c.Context.IsDryRun(v.Scope, d) {
 			continue
