@@ -10,6 +10,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/pharos-lb/pharos/cluster/api/printable"
 )
 
 // encode writes an answer as JSON. Unlike the JSON mapping of Protocol Buffers, it writes whole
@@ -18,7 +20,7 @@ import (
 // there if they are set.
 func encode(m proto.Message) []byte {
 	room := make([]byte, 0, 3*proto.Size(m)) // enough for most answers, so that long ones are not copied again and again
-	return append(appendMessage(room, m.ProtoReflect()), '\n')
+	return append(printable.Escape(appendMessage(room, m.ProtoReflect())), '\n')
 }
 
 func appendMessage(b []byte, m protoreflect.Message) []byte {

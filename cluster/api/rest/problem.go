@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/printable"
 )
 
 // Problem is the answer to a request that was refused or has failed (RFC 9457).
@@ -103,5 +104,5 @@ func (k kind) write(w http.ResponseWriter, s *status.Status) {
 	w.Header().Set("Content-Type", problemType)
 	w.WriteHeader(k.http)
 	body, _ := json.Marshal(p) // texts and numbers
-	_, _ = w.Write(append(body, '\n'))
+	_, _ = w.Write(append(printable.Escape(body), '\n'))
 }

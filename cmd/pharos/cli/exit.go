@@ -9,6 +9,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/apierr"
 	"github.com/pharos-lb/pharos/cluster/api/client"
+	"github.com/pharos-lb/pharos/cluster/api/printable"
 	"github.com/pharos-lb/pharos/cmd/pharos/top"
 )
 
@@ -21,8 +22,10 @@ const (
 )
 
 // Execute runs the command that root's arguments name. It prints the error, if there is one,
-// and returns the exit code.
+// and returns the exit code. No output of a command can control the terminal, unless it uses [printable.Raw].
 func Execute(ctx context.Context, root *cobra.Command) int {
+	root.SetOut(printable.NewWriter(root.OutOrStdout()))
+	root.SetErr(printable.NewWriter(root.ErrOrStderr()))
 	err := root.ExecuteContext(ctx)
 	if err != nil {
 		PrintError(root, err)
@@ -50,7 +53,7 @@ func PrintError(cmd *cobra.Command, err error) {
 	w := cmd.ErrOrStderr()
 	if answer, ok := errors.AsType[*client.Error](err); ok {
 		for _, field := range answer.FieldErrors {
-			fmt.Fprintln(w, top.Printable(field.Error(), "\n\t"))
+			Printf(w, "%s\n", field.Error())
 		}
 	}
 	if text := err.Error(); text != "" {

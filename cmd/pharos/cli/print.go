@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v4"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/pharos-lb/pharos/cluster/api/printable"
 	"github.com/pharos-lb/pharos/cmd/pharos/top"
 )
 
@@ -91,8 +92,21 @@ func Row(w io.Writer, cells ...any) {
 }
 
 func appendCell(line []byte, text string) []byte {
-	return append(line, cmp.Or(top.Printable(strings.ReplaceAll(text, "\n", " "), ""), "-")...)
+	return append(line, cmp.Or(oneLine(text), "-")...)
 }
+
+// Printf is like [fmt.Fprintf], but only the format can start a line or a cell. Use it for text from a node, which may
+// quote clients, servers and owners.
+func Printf(w io.Writer, format string, args ...any) {
+	for i, arg := range args {
+		if text, ok := arg.(string); ok {
+			args[i] = oneLine(text)
+		}
+	}
+	fmt.Fprintf(w, format, args...)
+}
+
+func oneLine(text string) string { return top.Printable(strings.ReplaceAll(text, "\n", " "), "") }
 
 // YesNo formats a boolean for tables.
 func YesNo(b bool) string {
@@ -185,7 +199,7 @@ func nextNode(decoder *json.Decoder) (*yaml.Node, error) {
 		return node, err
 	case string:
 		node := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value}
-		if needsQuotes.MatchString(value) {
+		if needsQuotes.MatchString(value) || strings.ContainsFunc(value, printable.Controls) { // Only double quotes allow escapes.
 			node.Style = yaml.DoubleQuotedStyle
 		}
 		return node, nil

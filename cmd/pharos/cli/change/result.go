@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/views"
 )
 
@@ -56,7 +57,7 @@ func WarnAbout(cmd *cobra.Command, request *pharosv1.ApplyRequest, view Result) 
 // PrintWarnings prints warnings about a configuration to standard error.
 func PrintWarnings(cmd *cobra.Command, warnings []string) {
 	for _, text := range warnings {
-		fmt.Fprintf(cmd.ErrOrStderr(), "pharos: warning: %s\n", text)
+		cli.Printf(cmd.ErrOrStderr(), "pharos: warning: %s\n", text)
 	}
 }
 

@@ -69,7 +69,7 @@ func (f *trialFlags) try(ctx context.Context, o *cli.Options, cmd *cobra.Command
 	WarnAbout(cmd, apply, v)
 	if !request.GetDryRun() && request.GetCanary() && wait {
 		if o.AsTable() {
-			fmt.Fprintln(cmd.ErrOrStderr(), v.Trial.Sentence()+".")
+			cli.Printf(cmd.ErrOrStderr(), "%s.\n", v.Trial.Sentence())
 		}
 		if v.Trial, err = f.await(ctx, cmd, client, v.Trial, o.AsTable()); err != nil {
 			return err
@@ -130,7 +130,7 @@ func (f *trialFlags) await(ctx context.Context, cmd *cobra.Command, c *client.Cl
 			return v, nil
 		case report && time.Since(last) >= trialReport:
 			last = time.Now()
-			fmt.Fprintln(cmd.ErrOrStderr(), v.Progress())
+			cli.Printf(cmd.ErrOrStderr(), "%s\n", v.Progress())
 		}
 		select {
 		case <-tick.C:

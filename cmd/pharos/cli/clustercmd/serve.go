@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pharos-lb/pharos/cluster/api/printable"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/lab/fault/agent"
 	"github.com/pharos-lb/pharos/node"
@@ -231,15 +232,16 @@ func newLogger(level, format string) (logger *slog.Logger, flush func(), err err
 		logger.Error("log lines were lost, because standard error was blocked or failed", "lines", lost)
 	})
 	opts := &slog.HandlerOptions{Level: l}
+	out := printable.NewWriter(queue)
 	switch format {
 	case "text":
-		logger = slog.New(slog.NewTextHandler(queue, opts))
+		logger = slog.New(slog.NewTextHandler(out, opts))
 	case "json":
-		logger = slog.New(slog.NewJSONHandler(queue, opts))
+		logger = slog.New(slog.NewJSONHandler(out, opts))
 	default:
 		return nil, nil, fmt.Errorf("--log-format %q: must be text or json", format)
 	}
-	log.SetOutput(queue) // Some libraries use the standard logger.
+	log.SetOutput(out) // Some libraries use the standard logger.
 	// Go ends a process that writes to standard error after its reader has gone, unless the process asks for this signal.
 	// If it were ignored instead, the commands of hooks and checks would inherit that.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)

@@ -16,6 +16,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/apierr"
 	"github.com/pharos-lb/pharos/cluster/api/client"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/printable"
 	"github.com/pharos-lb/pharos/cluster/api/view"
 	"github.com/pharos-lb/pharos/cluster/boundedfile"
 	"github.com/pharos-lb/pharos/cluster/config"
@@ -154,7 +155,7 @@ func edit(o *cli.Options, cmd *cobra.Command, name string, before []byte, seen *
 func runEditor(cmd *cobra.Command, name string) error {
 	editor := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"), "vi")
 	run := exec.CommandContext(cmd.Context(), "/bin/sh", "-c", editor+` "$1"`, "sh", name)
-	run.Stdout, run.Stderr = cmd.OutOrStdout(), cmd.ErrOrStderr()
+	run.Stdout, run.Stderr = printable.Raw(cmd.OutOrStdout()), printable.Raw(cmd.ErrOrStderr())
 	if terminal, ok := cmd.InOrStdin().(*os.File); ok { // anything else would be read to its end
 		run.Stdin = terminal
 	}

@@ -85,10 +85,10 @@ The section "history" of the configuration says how many changes are kept.`,
 
 func historyTable(w io.Writer, view historyView) {
 	if view.Trial != nil {
-		fmt.Fprintln(w, view.Trial.Sentence()+".")
+		cli.Printf(w, "%s.\n", view.Trial.Sentence())
 	}
 	for _, t := range view.OwnerTrials {
-		fmt.Fprintln(w, t.Sentence()+".")
+		cli.Printf(w, "%s.\n", t.Sentence())
 	}
 	if len(view.Records)+len(view.Drains) == 0 {
 		fmt.Fprintf(w, "Version %d has no history yet: it begins with the next change.\n", view.Version)
@@ -156,12 +156,12 @@ while it was current. "pharos get --version" has the whole configuration of a ve
 				view := historyViewOf(answer)
 				return o.Show(cmd, view, func(w io.Writer) {
 					for _, r := range view.Records {
-						fmt.Fprintf(w, "Version %d, %s, by %s", r.Version, cli.Time(&r.Time), r.author())
+						cli.Printf(w, "Version %d, %s, by %s", r.Version, cli.Time(&r.Time), r.author())
 						if r.From != "" {
 							fmt.Fprintf(w, " from %s", r.From)
 						}
 						if r.Comment != "" {
-							fmt.Fprintf(w, ": %s", r.Comment)
+							cli.Printf(w, ": %s", r.Comment)
 						}
 						fmt.Fprintln(w)
 						views.ChangeLines(w, r.Changes)

@@ -40,7 +40,7 @@ next change. The platform and each owner can have one trial: --owner chooses it.
 						fmt.Fprintln(w, "No configuration is on trial.")
 					}
 					for _, t := range owners {
-						fmt.Fprintln(w, t.Sentence()+".")
+						cli.Printf(w, "%s.\n", t.Sentence())
 					}
 				})
 			})

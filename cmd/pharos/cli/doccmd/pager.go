@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+
+	"github.com/pharos-lb/pharos/cluster/api/printable"
 )
 
 const (
@@ -26,7 +28,7 @@ type screen struct {
 
 func screenOf(cmd *cobra.Command) screen {
 	s := screen{cmd: cmd, width: defaultWidth}
-	if file, ok := cmd.OutOrStdout().(*os.File); ok && term.IsTerminal(int(file.Fd())) {
+	if file, ok := printable.Raw(cmd.OutOrStdout()).(*os.File); ok && term.IsTerminal(int(file.Fd())) {
 		s.terminal = true
 		// A serial console reports no size.
 		if width, height, err := term.GetSize(int(file.Fd())); err == nil && width > 0 {
@@ -56,7 +58,8 @@ func (s screen) page(text string) bool {
 	default:
 		pager = exec.CommandContext(s.cmd.Context(), "/bin/sh", "-c", command)
 	}
-	pager.Stdin, pager.Stdout, pager.Stderr = strings.NewReader(text), s.cmd.OutOrStdout(), s.cmd.ErrOrStderr()
+	pager.Stdin = strings.NewReader(text)
+	pager.Stdout, pager.Stderr = printable.Raw(s.cmd.OutOrStdout()), printable.Raw(s.cmd.ErrOrStderr())
 	// Ctrl-C is for the pager. If it ended this process, the shell and the pager would both read the terminal.
 	interrupts := make(chan os.Signal, 1)
 	signal.Notify(interrupts, os.Interrupt)

@@ -115,7 +115,7 @@ func (f *auditFlags) run(cmd *cobra.Command, o *cli.Options, request *pharosv1.A
 		lost = false
 		if first {
 			for _, u := range answer.GetIncomplete() {
-				fmt.Fprintf(cmd.ErrOrStderr(), "pharos: warning: events of %s may be missing: %s\n", u.GetNode(), u.GetReason())
+				cli.Printf(cmd.ErrOrStderr(), "pharos: warning: events of %s may be missing: %s\n", u.GetNode(), u.GetReason())
 			}
 		}
 		if err := showEvents(o, cmd, views.EventsOf(answer.GetRecords()), first); err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/views"
 )
 
@@ -58,7 +59,7 @@ func (v requestPathView) table(w io.Writer) {
 				title = ""
 			}
 			before = l.title
-			fmt.Fprintf(w, "    %-8s\t%s\n", title, l.text) // a table, so that long lines are broken
+			cli.Printf(w, "    %-8s\t%s\n", title, l.text) // a table, so that long lines are broken
 		}
 	}
 	v.announcers(w)

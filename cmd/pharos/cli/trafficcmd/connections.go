@@ -131,7 +131,7 @@ func (v connectionsView) table(w io.Writer) {
 		fmt.Fprintf(w, "Total: %d\n", v.Total)
 	}
 	for _, u := range v.Unlisted {
-		fmt.Fprintf(w, "%s: %s\n", u.Node, u.Message)
+		cli.Printf(w, "%s: %s\n", u.Node, u.Message)
 	}
 	views.PrintUnasked(w, v.Unasked)
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/pharos-lb/pharos/cluster/api/client"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/printable"
 	"github.com/pharos-lb/pharos/cmd/pharos/top"
 )
 
@@ -33,7 +34,7 @@ func terminal(cmd *cobra.Command) *os.File {
 	if !isFile || !term.IsTerminal(int(in.Fd())) {
 		return nil
 	}
-	out, isFile := cmd.OutOrStdout().(*os.File)
+	out, isFile := printable.Raw(cmd.OutOrStdout()).(*os.File)
 	if !isFile || !term.IsTerminal(int(out.Fd())) || os.Getenv("TERM") == "dumb" {
 		return nil
 	}

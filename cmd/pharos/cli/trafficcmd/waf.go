@@ -127,7 +127,7 @@ func (v wafReportView) table(w io.Writer) {
 	fmt.Fprintln(w, "\nTo fix a false positive, add its line to the waf section of the listener or route:\n\nexclude:")
 	for _, f := range v.Findings {
 		if f.Exclusion != "" {
-			fmt.Fprintf(w, "  - %s  # %s\n", f.Exclusion, f.Message)
+			cli.Printf(w, "  - %s  # %s\n", f.Exclusion, f.Message)
 		}
 	}
 }

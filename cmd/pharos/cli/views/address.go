@@ -144,7 +144,7 @@ func (v VIP) explainAddresses(w io.Writer, now time.Time) {
 			what = a.Address + " not announced to all neighbors"
 		}
 		for _, r := range a.Reasons {
-			fmt.Fprintf(w, "    %s: %s%s: %s\n", what, r.Code, age(r.Since, now), r.Message)
+			cli.Printf(w, "    %s: %s%s: %s\n", what, r.Code, age(r.Since, now), r.Message)
 		}
 	}
 }

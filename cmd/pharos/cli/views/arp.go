@@ -55,16 +55,16 @@ func explainARP(w io.Writer, node string, v VIP, now time.Time) {
 	} else {
 		fmt.Fprintf(w, "%s: does not hold the VIP%s\n", node, since(a.Since))
 	}
-	fmt.Fprintf(w, "    %s%s: %s", a.Code, age(a.Since, now), a.Message)
+	cli.Printf(w, "    %s%s: %s", a.Code, age(a.Since, now), a.Message)
 	if a.Epoch > 0 {
 		fmt.Fprintf(w, " (epoch %d)", a.Epoch)
 	}
 	fmt.Fprintln(w)
 	for _, r := range v.Reasons {
 		if v.Announcing {
-			fmt.Fprintf(w, "    despite %s%s: %s\n", r.Code, age(r.Since, now), r.Message)
+			cli.Printf(w, "    despite %s%s: %s\n", r.Code, age(r.Since, now), r.Message)
 		} else {
-			fmt.Fprintf(w, "    %s%s: %s\n", r.Code, age(r.Since, now), r.Message)
+			cli.Printf(w, "    %s%s: %s\n", r.Code, age(r.Since, now), r.Message)
 		}
 	}
 	if on := a.where(); on != "" {

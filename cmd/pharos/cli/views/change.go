@@ -43,7 +43,7 @@ func ChangeLines(w io.Writer, changes []Change) {
 		case "change":
 			fields = ": " + strings.Join(c.Fields, ", ")
 		}
-		_, _ = io.WriteString(w, sign+c.Kind+" "+c.Name+fields+"\n")
+		cli.Printf(w, "%s%s %s%s\n", sign, c.Kind, c.Name, fields)
 	}
 }
 

@@ -48,7 +48,7 @@ func ExplainTable(w io.Writer, vip string, views []Explanation, now time.Time) {
 	for _, v := range views {
 		switch {
 		case v.Error != "":
-			fmt.Fprintf(w, "%s: unknown: %s\n", v.Node, v.Error)
+			cli.Printf(w, "%s: unknown: %s\n", v.Node, v.Error)
 		case v.VIP == nil:
 			fmt.Fprintf(w, "%s: unknown: the node did not report on this VIP\n", v.Node)
 		case v.VIP.ARP != nil:
@@ -60,7 +60,7 @@ func ExplainTable(w io.Writer, vip string, views []Explanation, now time.Time) {
 			fmt.Fprintf(w, "%s: announces %s%s\n", v.Node, cli.List(v.VIP.told()), since(v.VIP.Since))
 			fmt.Fprintf(w, "    announced to %s%s\n", cli.List(v.VIP.Neighbors), v.VIP.bandwidth())
 			if r := v.VIP.RankReason; r != nil {
-				fmt.Fprintf(w, "    with rank %s, because of %s%s: %s\n", v.VIP.Rank, r.Code, age(r.Since, now), r.Message)
+				cli.Printf(w, "    with rank %s, because of %s%s: %s\n", v.VIP.Rank, r.Code, age(r.Since, now), r.Message)
 			} else if v.VIP.Rank != "" {
 				fmt.Fprintf(w, "    with rank %s\n", v.VIP.Rank)
 			}
@@ -69,7 +69,7 @@ func ExplainTable(w io.Writer, vip string, views []Explanation, now time.Time) {
 				if v.VIP.explained(r) {
 					continue
 				}
-				fmt.Fprintf(w, "    despite %s%s: %s\n", r.Code, age(r.Since, now), r.Message)
+				cli.Printf(w, "    despite %s%s: %s\n", r.Code, age(r.Since, now), r.Message)
 			}
 		default:
 			from := since(v.VIP.Since)
@@ -81,12 +81,12 @@ func ExplainTable(w io.Writer, vip string, views []Explanation, now time.Time) {
 				fmt.Fprintln(w, "    no BGP neighbor has received it")
 			}
 			for _, r := range v.VIP.Reasons {
-				fmt.Fprintf(w, "    %s%s: %s\n", r.Code, age(r.Since, now), r.Message)
+				cli.Printf(w, "    %s%s: %s\n", r.Code, age(r.Since, now), r.Message)
 			}
 		}
 		for _, s := range v.Sessions {
 			if s.LastError != "" && !(v.VIP != nil && v.VIP.says(s.LastError)) {
-				fmt.Fprintf(w, "    session with %s (%s) is %s: %s\n", s.Neighbor, s.Address, s.State, s.LastError)
+				cli.Printf(w, "    session with %s (%s) is %s: %s\n", s.Neighbor, s.Address, s.State, s.LastError)
 			}
 		}
 		v.explainDataplane(w)
@@ -101,12 +101,12 @@ func ExplainTable(w io.Writer, vip string, views []Explanation, now time.Time) {
 // packets to other nodes, and why the kernel does not forward a listener.
 func (v Explanation) explainDataplane(w io.Writer) {
 	if v.ApplyError != "" {
-		fmt.Fprintf(w, "    the newest configuration does not run here: %s\n", v.ApplyError)
+		cli.Printf(w, "    the newest configuration does not run here: %s\n", v.ApplyError)
 	}
 	v.Steering.explain(w)
 	for _, l := range v.Listeners {
 		if l.DataplaneReason != "" {
-			fmt.Fprintf(w, "    listener %s uses dataplane %s: %s\n", l.Name, l.Dataplane, l.DataplaneReason)
+			cli.Printf(w, "    listener %s uses dataplane %s: %s\n", l.Name, l.Dataplane, l.DataplaneReason)
 		}
 	}
 }

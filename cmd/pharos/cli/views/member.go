@@ -122,6 +122,6 @@ func QuorumWarning(members []Member) string {
 // Warn prints a warning at the end of a command's output.
 func Warn(w io.Writer, text string) {
 	if text != "" {
-		fmt.Fprintf(w, "\nWARNING: %s.\n", text)
+		cli.Printf(w, "\nWARNING: %s.\n", text)
 	}
 }

@@ -133,7 +133,7 @@ func (v *Registry) Table(w io.Writer) {
 		fmt.Fprintf(w, "\nROWS THAT CANNOT BE USED (%d)\n", v.SkippedRows)
 	}
 	for _, s := range v.Skipped {
-		fmt.Fprintln(w, s)
+		cli.Printf(w, "%s\n", s)
 	}
 }
 

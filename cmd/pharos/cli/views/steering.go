@@ -67,11 +67,11 @@ func (v *Steering) explain(w io.Writer) {
 	switch {
 	case v == nil:
 	case !v.On && v.Reason != "":
-		fmt.Fprintf(w, "    steering is off: %s\n", v.Reason)
+		cli.Printf(w, "    steering is off: %s\n", v.Reason)
 	case v.On:
 		for _, n := range v.Nodes {
 			if !n.Works {
-				fmt.Fprintf(w, "    steering to %s does not work: %s\n", n.Name, n.Reason)
+				cli.Printf(w, "    steering to %s does not work: %s\n", n.Name, n.Reason)
 			}
 		}
 	}

@@ -120,7 +120,7 @@ func (t *Trial) Sentence() string {
 
 // Table writes the output of "pharos trial".
 func (t *Trial) Table(w io.Writer) {
-	fmt.Fprintln(w, t.Sentence()+".")
+	cli.Printf(w, "%s.\n", t.Sentence())
 	ChangeLines(w, t.Changes)
 	if len(t.Figures) > 0 {
 		cli.Row(w, "TRAFFIC OF", "ON", "REQUESTS", "ERRORS", "MEDIAN", "95 % WITHIN", "SERVERS")

@@ -1,10 +1,10 @@
 package views
 
 import (
-	"fmt"
 	"io"
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 )
 
 // Unasked is a node that did not answer, so that a result lacks its share.
@@ -24,6 +24,6 @@ func UnaskedOf(list []*pharosv1.Unasked) (views []Unasked) {
 // PrintUnasked lists the nodes whose numbers are missing in the table above.
 func PrintUnasked(w io.Writer, list []Unasked) {
 	for _, u := range list {
-		fmt.Fprintf(w, "%s is not included: %s\n", u.Node, u.Reason)
+		cli.Printf(w, "%s is not included: %s\n", u.Node, u.Reason)
 	}
 }
