@@ -107,6 +107,20 @@ func (b *browser) refused(t *testing.T, status int, words, method, path, body st
 	return problem
 }
 
+func TestJSONThatIsSentBackUndoesNoChange(t *testing.T) {
+	ann := newTestCluster(t).certified(t, "admin", "n1")
+	var applied struct{ Version uint64 }
+	ann.read(t, "PUT", "/v1/config", document+"owners: [{name: shop, networks: [10.9.0.0/16]}]\n", &applied)
+	ann.read(t, "PUT", "/v1/config?owner=shop", `pools: [{name: shop, servers: [{name: a, address: "10.9.0.1:80", weight: 1}]}]`, &applied)
+	for _, path := range []string{"/v1/config", "/v1/config?owner=shop"} {
+		_, fetched := ann.do(t, "GET", path, "")
+		ann.read(t, "PUT", path, strings.Replace(fetched, `"weight":1`, `"weight":5`, 1), &applied)
+		ann.refused(t, http.StatusConflict, "would undo", "PUT", path, fetched)
+		_, withoutVersion, _ := strings.Cut(fetched, ",")
+		ann.read(t, "PUT", path, "{"+withoutVersion, &applied)
+	}
+}
+
 func TestTheConfigurationOverHTTP(t *testing.T) {
 	h := newTestCluster(t, "n2")
 	ann := h.certified(t, "admin", "n2")

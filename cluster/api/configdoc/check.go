@@ -3,20 +3,16 @@
 package configdoc
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/cluster/config/credential"
 	"github.com/pharos-lb/pharos/cluster/config/diag"
 	"github.com/pharos-lb/pharos/cluster/config/docsize"
-	"github.com/pharos-lb/pharos/cluster/config/yamldoc"
 )
 
 // Checked is the result of checking a document without a cluster.
@@ -101,27 +97,4 @@ func LacksMemory(document []byte, need uint64, who string, has uint64) error {
 	}
 	return fmt.Errorf("the document has %.1f MB and %d values, which need %d MiB of memory, but %s has only %d MiB: provide more memory there, or make the document smaller",
 		float64(len(document))/1e6, docsize.Values(document), need>>20, who, has>>20)
-}
-
-var versionLine = regexp.MustCompile(`^\s*#\s*version ([0-9]{1,19}) of cluster ([0-9A-Za-z-]+)`)
-
-// Base is the version that a document was made from.
-type Base struct {
-	Version uint64
-	Cluster string
-	Digits  string // the version as it is written
-}
-
-// BaseOf returns the version that the comments at the beginning of a document name.
-func BaseOf(document []byte) (base Base, said bool) {
-	for line := range bytes.Lines(yamldoc.PlainText(document)) {
-		if line = bytes.TrimSpace(line); len(line) > 0 && line[0] != '#' && string(line) != "---" {
-			break
-		}
-		if m := versionLine.FindSubmatch(line); m != nil {
-			version, err := strconv.ParseUint(string(m[1]), 10, 64)
-			return Base{Version: version, Cluster: string(m[2]), Digits: string(m[1])}, err == nil
-		}
-	}
-	return Base{}, false
 }

@@ -12,7 +12,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/pharos-lb/pharos/cluster/api/configdoc"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/printable"
 )
 
 const (
@@ -42,8 +44,10 @@ func (c *call) plain() {
 // 8.8.3).
 func getConfig(c *call) {
 	asYAML := slices.ContainsFunc(c.r.Header.Values("Accept"), func(accept string) bool { return strings.Contains(accept, "yaml") })
+	var asked *pharosv1.GetRequest
 	answer, err := c.invoke(func(request proto.Message) error {
-		request.(*pharosv1.GetRequest).Document = asYAML
+		asked = request.(*pharosv1.GetRequest)
+		asked.Document = asYAML
 		return c.request(request)
 	})
 	if err != nil {
@@ -59,9 +63,26 @@ func getConfig(c *call) {
 		c.w.WriteHeader(http.StatusNotModified)
 	case asYAML:
 		c.reply(yamlType, config.GetDocument())
+	case asked.GetAllOwners() || asked.GetKind() != "": // Such a view is no document that could be sent back.
+		c.reply(jsonType, append(printable.Escape(config.GetConfigJson()), '\n'))
 	default:
-		c.reply(jsonType, append(config.GetConfigJson(), '\n'))
+		c.replyWithBase(config)
 	}
+}
+
+// replyWithBase sends a document in JSON with its version, which YAML has in a comment.
+func (c *call) replyWithBase(config *pharosv1.GetResponse) {
+	later, err := c.invoke(func(request proto.Message) error {
+		proto.Merge(request, &pharosv1.GetRequest{Document: true, Owner: config.GetOwner()})
+		return nil
+	})
+	if err != nil {
+		c.w.Header().Del("ETag")
+		c.fail(err)
+		return
+	}
+	document := configdoc.WithBase(config.GetConfigJson(), config.GetVersion(), later.(*pharosv1.GetResponse).GetDocument())
+	c.reply(jsonType, append(printable.Escape(document), '\n'))
 }
 
 // putConfig replaces the configuration by the document in the body.

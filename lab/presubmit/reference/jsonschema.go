@@ -47,6 +47,7 @@ type rule struct {
 	AnyOf            []rule   `json:"anyOf,omitzero"`
 	Required         []string `json:"required,omitzero"`
 	Others           any      `json:"additionalProperties,omitzero"`
+	ByPattern        mapping  `json:"patternProperties,omitzero"`
 	Properties       mapping  `json:"properties,omitzero"`
 	Definitions      mapping  `json:"definitions,omitzero"`
 }
@@ -74,6 +75,7 @@ func (m model) jsonSchema() ([]byte, error) {
 	root.Dialect, root.Title = "http://json-schema.org/draft-07/schema#", "Pharos configuration"
 	root.Description = "The document for `pharos apply -f`. `pharos check` also checks references and rules that involve several keys."
 	root.Type = []string{"object", "null"}
+	root.ByPattern = mapping{{"^x-", true}} // Such keys have anchors, or the version of a document in JSON.
 	for _, record := range m.order[1:] {
 		root.Definitions = append(root.Definitions, item{m.heading(record), m.recordRule(record)})
 	}

@@ -127,6 +127,6 @@ func noteVersion(cmd *cobra.Command, file string, document []byte, version uint6
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil {
-		fmt.Fprintf(cmd.ErrOrStderr(), "pharos: warning: the first line of %s still says version %d; make that %d before you change it again: %v\n", file, base.Version, version, err)
+		fmt.Fprintf(cmd.ErrOrStderr(), "pharos: warning: %s still says version %d; make that %d before you change it again: %v\n", file, base.Version, version, err)
 	}
 }

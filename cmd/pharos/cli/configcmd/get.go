@@ -2,6 +2,7 @@ package configcmd
 
 import (
 	"context"
+	"encoding/json"
 	"io"
 	"slices"
 	"strings"
@@ -84,12 +85,12 @@ checks are sealed too.`,
 					}
 					return err
 				}
+				if len(args) == 0 && o.Output == cli.FormatJSON {
+					return getJSON(ctx, cmd, o, client, of)
+				}
 				snapshot, err := client.ConfigWith(ctx, of, kind, name)
 				if err != nil {
 					return err
-				}
-				if len(args) == 0 && !o.AsTable() { // It is a document, like that of -o yaml.
-					snapshot.Config = snapshot.Config.Part(config.Platform)
 				}
 				nodes := snapshot.Config.Nodes
 				if len(args) > 0 {
@@ -115,6 +116,22 @@ checks are sealed too.`,
 	cmd.Flags().StringVar(&neighbor, "neighbor", "", "show only announcements to this neighbor")
 	cmd.Flags().Uint64Var(&version, "version", 0, "show the configuration of an earlier version: see \"pharos history\"")
 	return cmd
+}
+
+// getJSON prints a version with its document, which has the same objects as that of -o yaml.
+func getJSON(ctx context.Context, cmd *cobra.Command, o *cli.Options, client *client.Client, version *uint64) error {
+	answer, err := client.Get(ctx, &pharosv1.GetRequest{Version: version})
+	if err != nil {
+		return err
+	}
+	document, err := client.Document(ctx)
+	if err != nil {
+		return err
+	}
+	return o.Show(cmd, struct {
+		Version uint64          `json:"version"`
+		Config  json.RawMessage `json:"config"`
+	}{answer.GetVersion(), configdoc.WithBase(answer.GetConfigJson(), answer.GetVersion(), document)}, nil)
 }
 
 const nodeKind = "node"
