@@ -13,12 +13,10 @@ import (
 // composer converts the library's tree into nodes, and replaces aliases by the values of their
 // anchors (YAML 1.2.2 3.2.2.2).
 type composer struct {
+	*Budget
 	source  []byte
 	anchors map[*yaml.Node]anchored // only those whose values are complete, so that no value contains itself
 	masked  bool                    // The text has stand-ins: see mask.
-	added   int                     // the size that aliases have added so far
-	omitted int                     // the number of values that are left out
-	stopped bool                    // A limit is exceeded. Further errors would have the same cause.
 	errs    diag.FieldErrors
 }
 
@@ -29,7 +27,7 @@ type anchored struct {
 }
 
 func (c *composer) errorf(at Position, format string, args ...any) {
-	if !c.stopped {
+	if !c.exhausted {
 		c.errs.Add(diag.FieldError{Line: at.Line, Column: at.Column, Message: fmt.Sprintf(format, args...)})
 	}
 }
@@ -37,7 +35,7 @@ func (c *composer) errorf(at Position, format string, args ...any) {
 // stop reports that a limit is exceeded.
 func (c *composer) stop(at Position, format string, args ...any) {
 	c.errorf(at, format, args...)
-	c.stopped = true
+	c.exhausted = true
 }
 
 // node converts a part of the tree, and returns its size as maxAdded counts it. The root has depth 1.
@@ -45,7 +43,7 @@ func (c *composer) node(n *yaml.Node, depth int) (out Node, size int) {
 	c.refuseTag(n)
 	out.At = valuePosition(n)
 	switch {
-	case c.stopped:
+	case c.exhausted:
 	case n.Kind == yaml.AliasNode:
 		return c.alias(n)
 	case n.Kind == yaml.ScalarNode:
@@ -165,7 +163,7 @@ func (c *composer) alias(n *yaml.Node) (Node, int) {
 func (c *composer) pairs(n *yaml.Node, depth int) ([]Pair, int) {
 	pairs, size := make([]Pair, 0, len(n.Content)/2), 0
 	var merges []merge
-	for i := 0; i < len(n.Content) && !c.stopped; i += 2 {
+	for i := 0; i < len(n.Content) && !c.exhausted; i += 2 {
 		key := n.Content[i]
 		p := Pair{Key: c.text(key), At: positionOf(key)}
 		c.refuseTag(key)

@@ -46,13 +46,23 @@ func Marks(text []byte) (marks int) {
 	return marks
 }
 
-// refuseMarks returns an error at the first mark beyond MaxMarks.
-func refuseMarks(text []byte) diag.FieldErrors {
+// Budget counts what the parts of one document have used of its limits. The zero value is for a new document.
+type Budget struct {
+	marks     int
+	added     int  // the size that aliases have added
+	omitted   int  // the number of values that are left out
+	exhausted bool // A limit is exceeded. Further errors would have the same cause.
+}
+
+// Exhausted reports whether a part has exceeded a limit, so that it is useless to read another.
+func (b *Budget) Exhausted() bool { return b.exhausted }
+
+// refuseMarks returns an error at the first mark beyond MaxMarks. marks is the number of those before the text.
+func refuseMarks(text []byte, marks int) diag.FieldErrors {
 	// Spaces are not marks, and counting them is very fast.
-	if len(text)-bytes.Count(text, []byte(" ")) <= MaxMarks {
+	if marks+len(text)-bytes.Count(text, []byte(" ")) <= MaxMarks {
 		return nil
 	}
-	marks := 0
 	for i, b := range text {
 		if marks += int(isMark[b]); marks > MaxMarks {
 			return errorAt(positionAt(text, i), "the document has more than %d marks such as commas, colons, dashes and line ends", MaxMarks)

@@ -27,12 +27,22 @@ func PlainText(doc []byte) []byte {
 // Read reads one YAML document, and replaces its aliases by their values. The root is null if the document
 // is empty. It refuses the parts of YAML that a configuration does not need, such as tags or a second document.
 // Top keys that begin with x- are left out: they are for the author's own use, such as values with anchors.
-func Read(doc []byte) (Node, diag.FieldErrors) {
+func Read(doc []byte) (Node, diag.FieldErrors) { return new(Budget).read(doc) }
+
+// ReadPart is like [Read] for one of several files that together are a document. The caller limits the sum of their bytes.
+func (b *Budget) ReadPart(doc []byte) (Node, diag.FieldErrors) {
+	root, errs := b.read(doc)
+	b.marks += Marks(PlainText(doc))
+	return root, errs
+}
+
+func (b *Budget) read(doc []byte) (Node, diag.FieldErrors) {
 	if len(doc) > MaxDocument {
 		return Node{}, errorAt(Position{1, 1}, "the document has %d bytes, at most %d are read", len(doc), MaxDocument)
 	}
 	text := PlainText(doc)
-	if errs := refuseMarks(text); errs != nil {
+	if errs := refuseMarks(text, b.marks); errs != nil {
+		b.exhausted = true
 		return Node{}, errs
 	}
 	if bytes.IndexByte(text, 0x7f) >= 0 { // The library allows it in some places.
@@ -43,10 +53,11 @@ func Read(doc []byte) (Node, diag.FieldErrors) {
 	if tree == nil {
 		return Node{}, errs
 	}
-	c := composer{source: text, anchors: map[*yaml.Node]anchored{}, masked: masked}
+	c := composer{Budget: b, source: text, anchors: map[*yaml.Node]anchored{}, masked: masked}
+	before := b.added
 	root, _ := c.node(tree, 1)
 	root.Pairs = slices.DeleteFunc(root.Pairs, func(p Pair) bool { return strings.HasPrefix(p.Key, "x-") })
-	root.Aliased = c.added > 0
+	root.Aliased = b.added > before
 	return root, c.errs
 }
 

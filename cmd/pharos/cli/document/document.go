@@ -79,10 +79,14 @@ func Read(paths []string, o Options) (*Document, error) {
 		}
 	}
 	r := resolver{Options: o, document: d}
-	for _, f := range d.Files {
+	var budget yamldoc.Budget
+	for i, f := range d.Files {
 		var errs diag.FieldErrors
-		switch f.root, errs = yamldoc.Read(f.Text); {
+		switch f.root, errs = budget.ReadPart(f.Text); {
 		case len(errs) > 0:
+			if budget.Exhausted() && i > 0 {
+				errs[len(errs)-1].Message += "; the files before this one count too"
+			}
 			for _, e := range yamldoc.BlameBlanks(f.Text, errs) {
 				e.File = f.name()
 				r.errs.Add(e)
@@ -93,6 +97,9 @@ func Read(paths []string, o Options) (*Document, error) {
 			r.errs.Add(f.errorAt(yamldoc.Position{Line: 1, Column: 1}, "", "is empty, so its objects would be removed: if that is what you want, delete the file"))
 		default:
 			r.resolve(f)
+		}
+		if budget.Exhausted() {
+			return nil, r.errs
 		}
 	}
 	sections := d.join(&r.errs)
@@ -194,6 +201,10 @@ func (d *Document) header() (comments []byte) {
 			continue
 		}
 		oldest, comments = &base, nil
+		if base.InKey { // The joined document has no keys that begin with x-.
+			comments = fmt.Appendf(nil, "# %s\n", base)
+			continue
+		}
 		for line := range bytes.Lines(yamldoc.PlainText(f.Text)) {
 			if line = bytes.TrimSpace(line); bytes.HasPrefix(line, []byte("#")) {
 				comments = append(append(comments, line...), '\n')

@@ -57,9 +57,10 @@ func (d *Document) join(errs *diag.FieldErrors) (sections []section) {
 			case len(p.Value.Items) == 0:
 				continue
 			case at < 0:
+				p.Value.Items = slices.Clip(p.Value.Items) // Aliases share their lists, so append must copy this one.
 				sections = append(sections, section{p, f})
 			default:
-				sections[at].Value.Items = slices.Concat(sections[at].Value.Items, p.Value.Items)
+				sections[at].Value.Items = append(sections[at].Value.Items, p.Value.Items...)
 			}
 			for i, name := range p.Value.Names() {
 				item := p.Value.Items[i]
