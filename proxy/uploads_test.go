@@ -58,7 +58,9 @@ func (s *uploadServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch path {
 	case "/refuse", "/skip":
 		_ = http.NewResponseController(w).EnableFullDuplex() // Otherwise net/http would read a part of the body first.
-		w.Header().Set("Connection", "close")
+		if r.ProtoMajor == 1 {
+			w.Header().Set("Connection", "close")
+		}
 		http.Error(w, "no", map[string]int{"/refuse": 403, "/skip": 202}[path])
 	case "/download":
 		_, _ = io.CopyN(w, noise(size), size)
@@ -134,13 +136,13 @@ func (m mixedStream) run(ctx context.Context, c *http.Client, url string, gate <
 	return nil
 }
 
-// The streams that wait do so until all others have ended.
+// The streams that wait do so until all others have ended. With odd seeds, they also go to the server by HTTP/2.
 func TestMixedStreamsOnOneConnection(t *testing.T) {
 	for seed := range uint64(2) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			eachMultiplexed(t, func(t *testing.T, serve func(Config) (*Proxy, *http.Client)) {
 				server := newUploadServer()
-				config := oneListener(HTTP, one(webServer(t, server.ServeHTTP)))
+				config := pooled(func(p *backend.Config) { p.HTTP2 = seed%2 == 1 }, one(plain2(t, server.ServeHTTP, nil)))
 				limited := Route{Name: "limited", Match: route.Rule{Path: "/limited"}, Targets: []Target{{Pool: config.Pools[0].Name}}}
 				limited.MaxBody = new(int64(100_000))
 				config.Listeners[0].Routes = []Route{limited}

@@ -342,3 +342,38 @@ func TestAnEarlyResponseEndsAStalledUpload(t *testing.T) {
 		r.settled(t)
 	}
 }
+
+// A server that does not read one body must still get those of other clients.
+func TestBodiesShareAConnectionOnlyIfTheServersWindowCoversThem(t *testing.T) {
+	const post, call = "POST / HTTP/1.1\r\nHost: x\r\n", "Content-Type: application/grpc\r\n"
+	large, small := "Content-Length: 1000000\r\n\r\n"+strings.Repeat("x", 100_000), "Content-Length: 1\r\n\r\nx"
+	for _, tt := range []struct {
+		name, second string
+		more         uint32 // added to the connection's window
+		after        time.Duration
+		connections  int
+	}{
+		{"no body", get, 1, 0, 1},
+		{"a small body", post + small, 1, 0, 2},
+		{"a small body with room", post + small, 20_000, 0, 1},
+		{"a large body", post + large, 20_000, 0, 2},
+		{"a large body with room", post + large, 1 << 20, 0, 1},
+		{"a call while the window is briefly shut", post + call + small, 1, 0, 1},
+		{"a call after it has stayed shut", post + call + small, 1, time.Second, 2},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			r := h2rig()
+			r.client().Write(post + large)
+			r.loop.Run()
+			s := r.server2(t, 0, http2.Setting{ID: http2.SettingInitialWindowSize, Val: 1 << 16})
+			_ = s.write.WriteWindowUpdate(0, tt.more)
+			s.flush()
+			r.loop.Advance(tt.after)
+			r.client().Write(tt.second)
+			r.loop.Run()
+			if len(r.servers) != tt.connections {
+				t.Errorf("%d connections to the server, want %d", len(r.servers), tt.connections)
+			}
+		})
+	}
+}

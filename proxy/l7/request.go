@@ -41,11 +41,12 @@ type requestFacts struct {
 
 	login login.Request
 
-	key    uint64        // the hash by which a server is chosen
-	bytes  int64         // length of the body so far, as the client sent it
-	done   bool          // all of the request was passed on
-	forgot bool          // the buffer again lacks a part of the body that was sent
-	late   []http1.Field // the trailers that were sent
+	key       uint64        // the hash by which a server is chosen
+	announced int64         // the length of the body that the client has announced; not positive: none
+	bytes     int64         // length of the body so far, as the client sent it
+	done      bool          // all of the request was passed on
+	forgot    bool          // the buffer again lacks a part of the body that was sent
+	late      []http1.Field // the trailers that were sent
 }
 
 // begin records the properties of a new request.
@@ -56,6 +57,7 @@ func (r *request) begin(req *http1.Request, client netip.Addr, spoken string) {
 	r.method = meter.MethodOf(req.Method)
 	r.isHead = r.method == meter.Head
 	r.chunked, r.withBody = req.Body == http1.Chunked, req.Body != http1.NoBody
+	r.announced = req.ContentLength
 	r.done = !r.withBody
 	r.replayable = !r.withBody && http1.Idempotent(req.Method)
 	r.grpc = http1.IsGRPC(req)

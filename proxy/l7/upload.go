@@ -1,6 +1,8 @@
 package l7
 
 import (
+	"time"
+
 	"github.com/pharos-lb/pharos/proxy/l7/reason"
 	"github.com/pharos-lb/pharos/proxy/l7/transform"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
@@ -59,6 +61,49 @@ func (u *upload) accepts() bool {
 	}
 	up := u.x.attempt.up
 	return up != nil && up.open() && up.pending() == 0 && len(u.unsent) == 0
+}
+
+// shutTooLong is the time after which a connection's window counts as held by a request that its server does not read.
+const shutTooLong = 250 * time.Millisecond
+
+// usualWindow stands in for a server's windows until they are known. It is the size of both in Go's server.
+const usualWindow = 1 << 20
+
+// fits reports whether the body may share the connection m with the requests of other clients. Some servers, such as
+// those of Go and Node.js, give the whole connection no larger window than one stream. So one body that waits there
+// would stop all others. gRPC calls are too many for a connection each, and leave only one that has stopped.
+func (u *upload) fits(m *h2Conn) bool {
+	r := &u.x.request
+	switch {
+	case !r.withBody:
+		return true
+	case r.grpc:
+		return m.h2 == nil || m.h2.ShutFor() < shutTooLong
+	case r.announced > 0 && r.announced <= enoughBody && m.h2 != nil && m.h2.SendWindow() >= enoughBody:
+		return true // It is sent at once.
+	}
+	stream, conn := int64(usualWindow), int64(usualWindow)
+	if m.h2 != nil {
+		if s, c, known := m.h2.SendWindowSizes(); known {
+			stream, conn = int64(s), int64(c)
+		}
+	}
+	var others int64
+	for _, s := range m.streams {
+		others += s.x.upload.mostUnread(stream)
+	}
+	return others == 0 || others+u.mostUnread(stream) <= conn
+}
+
+// mostUnread returns how much of the body a server can leave unread in a stream's window of this size.
+func (u *upload) mostUnread(window int64) int64 {
+	switch r := &u.x.request; {
+	case r.done:
+		return min(r.bytes, window)
+	case r.announced > 0:
+		return min(r.announced, window)
+	}
+	return window
 }
 
 // heldPiece is how much of a held body is sent at a time. So the connection keeps no second copy, and the watchdog

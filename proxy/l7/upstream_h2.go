@@ -118,7 +118,7 @@ func (w *worker) multiplexed(x *exchange, fresh bool) {
 			}
 		}
 		for _, m := range all.conns {
-			if !private && !m.private && m.name == x.attempt.name && m.room(all.single) {
+			if !private && !m.private && m.name == x.attempt.name && m.room(all.single) && x.upload.fits(m) {
 				m.take(x)
 				return
 			}

@@ -1,5 +1,7 @@
 package http2
 
+import "time"
+
 // ClientConn is a connection to a server.
 type ClientConn struct{ conn }
 
@@ -28,6 +30,22 @@ func (c *ClientConn) Available() int {
 // limits of both sides. Until the server's SETTINGS have arrived, a default is
 // assumed for its limit (RFC 9113 section 5.1.2).
 func (c *ClientConn) MaxStreams() int { return min(c.peerStreams, c.config.MaxStreams) }
+
+// SendWindow returns how many bytes the server's window for the connection allows now.
+func (c *ClientConn) SendWindow() int { return c.sendWindow }
+
+// ShutFor returns for how long that window has been used up; 0 if it is open.
+func (c *ClientConn) ShutFor() time.Duration {
+	if c.sendWindow > 0 {
+		return 0
+	}
+	return c.clock() - c.shut
+}
+
+// SendWindowSizes returns the sizes of the server's windows when nothing is unread. known is false before its SETTINGS.
+func (c *ClientConn) SendWindowSizes() (stream, conn int, known bool) {
+	return c.initialWindow, max(c.widest, defaultWindow), c.settled
+}
 
 // maxStreamsEver is the largest possible MaxStreams. The last ids stay unused,
 // so that Available need not check whether there are enough ids.

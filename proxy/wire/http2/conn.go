@@ -38,10 +38,12 @@ type conn struct {
 	waiting writeQueue
 
 	// Flow control.
-	sendWindow    int // never below 0
-	credit        int // bytes received, but not yet returned by WINDOW_UPDATE
-	initialWindow int // the peer's initial window for new streams
-	peerStreams   int // number of streams that the server allows
+	sendWindow    int           // never below 0
+	widest        int           // the most that sendWindow has been
+	shut          time.Duration // when sendWindow last fell to 0
+	credit        int           // bytes received, but not yet returned by WINDOW_UPDATE
+	initialWindow int           // the peer's initial window for new streams
+	peerStreams   int           // number of streams that the server allows
 	growth        growth
 
 	// Shutdown.

@@ -103,6 +103,7 @@ func (c *conn) windowFrame(f *frame, p []byte) *Error {
 			return ErrConnWindow
 		}
 		c.sendWindow += increment
+		c.widest = max(c.widest, c.sendWindow)
 		return nil
 	}
 	if c.idle(f.stream) {
@@ -193,6 +194,9 @@ func (s *Stream) WriteData(b []byte, end bool) int {
 		}
 		s.sendWindow -= size
 		c.sendWindow -= size
+		if c.sendWindow == 0 {
+			c.shut = c.clock()
+		}
 		flags := frameFlags(0)
 		if last && end {
 			flags = flagEndStream
