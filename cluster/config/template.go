@@ -265,10 +265,10 @@ var literalHeaders = sync.OnceValue(func() *schema.TextFields[Config, string] {
 	})
 })
 
-// UnexpandedVariables returns an error for each variable in a header that would be sent literally, and for each
+// NewMistakes returns an error for each variable in a header that would be sent literally, and for each
 // placeholder in a credential, and those of DamagedPEM.
 // It is not a part of Validate, since earlier releases stored such texts: those of the present configuration may stay.
-func (c Config) UnexpandedVariables(present Config) (errs diag.FieldErrors) {
+func (c Config) NewMistakes(present Config) (errs diag.FieldErrors) {
 	stored := sync.OnceValue(func() map[string]bool {
 		all := map[string]bool{}
 		literalHeaders().MapTexts(present, func(_ string, at schema.Trail, text string) string {

@@ -61,10 +61,10 @@ func TestHeadersWithoutVariablesRefuseNewOnes(t *testing.T) {
 		{check: `http: /, headers: {X-A: "${node}"}`},
 	} {
 		c := parsedRoute(t, "pool: app, "+tt.route, tt.check)
-		if errs := c.UnexpandedVariables(config.Config{}); len(errs) != 1 || !strings.HasSuffix(errs[0].Path, "X-A") {
+		if errs := c.NewMistakes(config.Config{}); len(errs) != 1 || !strings.HasSuffix(errs[0].Path, "X-A") {
 			t.Errorf("%s%s: %v", tt.route, tt.check, errs)
 		}
-		if errs := c.UnexpandedVariables(c); len(errs) > 0 {
+		if errs := c.NewMistakes(c); len(errs) > 0 {
 			t.Errorf("a stored header is refused: %v", errs)
 		}
 	}

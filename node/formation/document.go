@@ -35,7 +35,7 @@ func (d Document) Check() (config.Config, error) {
 	if len(checked.FieldErrors) > 0 {
 		return config.Config{}, checked.FieldErrors
 	}
-	if errs := checked.Config.UnexpandedVariables(config.Config{}); len(errs) > 0 {
+	if errs := checked.Config.NewMistakes(config.Config{}); len(errs) > 0 {
 		return config.Config{}, errs
 	}
 	if len(checked.Sealed) > 0 {

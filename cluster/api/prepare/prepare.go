@@ -163,7 +163,7 @@ func (p *Preparer) parse(ctx context.Context, owner, file string, document []byt
 
 // storable returns a valid configuration in the form in which it can follow the present one.
 func (p *Preparer) storable(ctx context.Context, owner, file string, cfg, present config.Config) (config.Config, error) {
-	if fieldErrs := append(cfg.UnexpandedVariables(present), p.firewallsFit(cfg)...); len(fieldErrs) > 0 {
+	if fieldErrs := append(cfg.NewMistakes(present), p.firewallsFit(cfg)...); len(fieldErrs) > 0 {
 		for i := range fieldErrs {
 			fieldErrs[i].File = file
 		}

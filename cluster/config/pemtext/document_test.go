@@ -59,10 +59,10 @@ func TestADamagedBlockIsRefusedUnlessItIsStored(t *testing.T) {
 	if err != nil {
 		t.Fatalf("a stored document would block all changes: %v", err)
 	}
-	if errs := damaged.UnexpandedVariables(configtest.Full(t)); count < 5 || len(errs) != count {
+	if errs := damaged.NewMistakes(configtest.Full(t)); count < 5 || len(errs) != count {
 		t.Errorf("%d texts are damaged, and the errors are:\n%v", count, errs)
 	}
-	if errs := damaged.UnexpandedVariables(damaged); len(errs) > 0 {
+	if errs := damaged.NewMistakes(damaged); len(errs) > 0 {
 		t.Errorf("stored texts are refused:\n%v", errs)
 	}
 	document, _ = withDamage("key")

@@ -116,7 +116,7 @@ func check(doc *document.Document, owner string, allowEmpty bool) (configdoc.Che
 		}
 	}
 	if len(found.FieldErrors) == 0 {
-		found.FieldErrors = found.Config.UnexpandedVariables(config.Config{})
+		found.FieldErrors = found.Config.NewMistakes(config.Config{})
 	}
 	found.FieldErrors = doc.Locate(found.FieldErrors)
 	return found, nil

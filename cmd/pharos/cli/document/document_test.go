@@ -44,7 +44,7 @@ func parse(o Options, paths ...string) (config.Config, error) {
 	c, err := config.Parse(d.Name, d.Text)
 	errs, _ := errors.AsType[diag.FieldErrors](err)
 	if err == nil {
-		errs = c.UnexpandedVariables(config.Config{})
+		errs = c.NewMistakes(config.Config{})
 	}
 	if len(errs) > 0 {
 		return config.Config{}, d.Locate(errs)
