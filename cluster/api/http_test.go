@@ -143,6 +143,8 @@ func TestTheConfigurationOverHTTP(t *testing.T) {
 		t.Fatalf("%+v", applied)
 	}
 	ann.refused(t, http.StatusPreconditionFailed, "current version is 2", "PUT", "/v1/config", document, "If-Match", `"1"`)
+	ann.refused(t, http.StatusBadRequest, "If-Match is empty", "PUT", "/v1/config", document, "If-Match", "")
+	ann.refused(t, http.StatusBadRequest, "If-Match works only", "POST", "/v1/config:rollback", `{"of_version": 1}`, "If-Match", `"1"`)
 	response, text = ann.do(t, "GET", "/v1/config", "", "Accept", "application/yaml")
 	if !strings.Contains(text, "weight: 5") || response.Header.Get("Content-Type") != "application/yaml" {
 		t.Errorf("as YAML: %s", text)

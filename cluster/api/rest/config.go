@@ -112,7 +112,7 @@ func putTrial(c *call) {
 // version is the one that the header names. fill puts both into the request. If the call fails,
 // putDocument answers and returns false.
 func (c *call) putDocument(fill func(request proto.Message, base *uint64, document []byte)) (proto.Message, bool) {
-	base, err := versionOf(c.r.Header.Get("If-Match"))
+	base, err := versionOf(c.r.Header["If-Match"])
 	if err != nil {
 		c.fail(err)
 		return nil, false
@@ -146,13 +146,14 @@ func (c *call) changedSince(version uint64) bool {
 func tagOf(version uint64) string { return `"` + strconv.FormatUint(version, 10) + `"` }
 
 // versionOf reads the version in an If-Match header. It is nil if any version will do.
-func versionOf(header string) (*uint64, error) {
-	if header == "" || header == "*" {
+func versionOf(values []string) (*uint64, error) {
+	header := strings.Join(values, ", ")
+	if values == nil || header == "*" {
 		return nil, nil
 	}
 	version, err := strconv.ParseUint(strings.Trim(header, `"`), 10, 64)
 	if err != nil {
-		return nil, invalid("If-Match is %s: it must be the ETag of a configuration, such as \"7\"", header)
+		return nil, invalid("If-Match is %s: it must be the ETag of a configuration, such as \"7\"", cmp.Or(header, "empty"))
 	}
 	return &version, nil
 }

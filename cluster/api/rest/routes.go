@@ -39,6 +39,8 @@ func (c *call) serve() {
 		putTrial(c)
 	case c.call == "Watch":
 		watch(c)
+	case c.Verb != http.MethodGet && c.r.Header["If-Match"] != nil: // To ignore it would make the change that it is to prevent.
+		c.fail(invalid("If-Match works only with PUT of a whole document: for a rollback, send base; otherwise remove the header"))
 	default:
 		c.plain()
 	}
