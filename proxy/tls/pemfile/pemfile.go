@@ -3,10 +3,13 @@
 package pemfile
 
 import (
+	"bytes"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 	"github.com/pharos-lb/pharos/proxy/reload"
@@ -57,10 +60,30 @@ func ReadFrom(f *os.File) ([]byte, error) {
 	}
 	if err == nil {
 		text = pemtext.Tidy(text)
-		err = pemtext.Read(text).Damage
+		err = unreadable(text)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", f.Name(), err)
 	}
 	return text, nil
+}
+
+// usualBlocks are the endings of the labels that a file may have. Package crypto/tls would skip a certificate with any other.
+var usualBlocks = []string{" KEY", " PARAMETERS", " CRL", " REQUEST"}
+
+// unreadable returns an error if a part of a file that may be a certificate would be left out.
+func unreadable(text []byte) error {
+	read := pemtext.Read(text)
+	if read.Damage != nil {
+		return read.Damage
+	}
+	if len(read.Blocks) > 0 && bytes.IndexByte(text, 0) >= 0 {
+		return errors.New("has binary data beside its PEM blocks, such as DER or UTF-16: convert that part with openssl x509, or remove it")
+	}
+	for i, block := range read.Blocks {
+		if block.Type != "CERTIFICATE" && !slices.ContainsFunc(usualBlocks, func(end string) bool { return strings.HasSuffix(block.Type, end) }) {
+			return fmt.Errorf("has block %d of type %q, which would be left out: convert it to a CERTIFICATE with openssl, or remove it", i+1, block.Type)
+		}
+	}
+	return nil
 }

@@ -22,10 +22,12 @@ func TestAFileOfCAsIsReadWholeOrRefused(t *testing.T) {
 	lines := strings.SplitAfter(ca, "\n")
 	for text, want := range map[string]string{
 		"\uFEFF  " + strings.ReplaceAll(ca, "\n", "\r\n  "): "<nil>",
-		ca[:100] + "\n" + ca:                        "block 1 is cut off",
-		ca + strings.Join(lines[1:], ""):            "block 2 lacks a correct BEGIN line",
-		lines[0] + strings.Join(lines[2:], "") + ca: "block 1 is not an X.509 certificate",
-		"# empty\n": "has none in PEM",
+		ca[:100] + "\n" + ca:                                "block 1 is cut off",
+		ca + strings.Join(lines[1:], ""):                    "block 2 lacks a correct BEGIN line",
+		lines[0] + strings.Join(lines[2:], "") + ca:         "block 1 is not an X.509 certificate",
+		ca + strings.ReplaceAll(ca, "CERT", "TRUSTED CERT"): "block 2 of type",
+		ca + string(der):                                    "has binary data",
+		"# empty\n":                                         "has none in PEM",
 	} {
 		path := filepath.Join(t.TempDir(), "ca.pem")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
