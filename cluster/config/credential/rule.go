@@ -31,17 +31,17 @@ func (c Credential) Confidential() bool {
 	case len(words) == 0, len(words) == 1 && isAuthScheme(words[0]), isDescriptiveHeader(c.name):
 		return false
 	case c.kind == namedRegex:
-		named := suggestsCredential(c.name) || strings.Contains(literal, "=") && passwordSetting().MatchString(literal)
+		named := Suggests(c.name) || strings.Contains(literal, "=") && passwordSetting().MatchString(literal)
 		return slices.ContainsFunc(words, isToken) || named && longLiteral().MatchString(regexClass().ReplaceAllString(literal, " "))
-	case suggestsCredential(c.name), isAuthScheme(words[0]), slices.ContainsFunc(words, isToken), strings.Contains(literal, "@") && urlPassword().MatchString(literal):
+	case Suggests(c.name), isAuthScheme(words[0]), slices.ContainsFunc(words, isToken), strings.Contains(literal, "@") && urlPassword().MatchString(literal):
 		return true
 	case c.kind == namedValue:
 		return strings.Contains(literal, "=") && passwordSetting().MatchString(literal)
 	case c.kind == urlQuery:
-		return suggestsCredential(literal)
+		return Suggests(literal)
 	}
 	short := literal != c.Text || len(strings.Join(words, "")) <= longestWord // Words between variables label them.
-	return !short || suggestsCredential(literal) || slices.ContainsFunc(words, func(w string) bool { return !isPlainWord(w) })
+	return !short || Suggests(literal) || slices.ContainsFunc(words, func(w string) bool { return !isPlainWord(w) })
 }
 
 var (
@@ -75,7 +75,8 @@ func isAuthScheme(w string) bool {
 	return strings.EqualFold(w, "Bearer") || strings.EqualFold(w, "Basic")
 }
 
-func suggestsCredential(text string) bool {
+// Suggests reports whether a name or a text has a word that is usual for credentials.
+func Suggests(text string) bool {
 	text = strings.ToLower(text)
 	return strings.HasSuffix(text, "_pw") || slices.ContainsFunc([]string{
 		"auth", "cookie", "credential", "dsn", "hmac", "jwt", "key", "login", "pass", "pwd", "salt", "secret", "session", "signature", "token", "verify",

@@ -29,7 +29,7 @@ func rulesSuggestCredential(rules string) bool {
 		for _, variable := range namedVariable().FindAllStringSubmatch(rule[1], -1) {
 			collection, name := strings.ToUpper(variable[1]), variable[2]
 			switch {
-			case suggestsCredential(name), strings.EqualFold(rule[2], "@streq") && !isDescriptiveHeader(name):
+			case Suggests(name), strings.EqualFold(rule[2], "@streq") && !isDescriptiveHeader(name):
 				return true
 			case !strings.HasPrefix(collection, "ARGS") && !isDescriptiveHeader(name):
 				return true

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/config/credential"
 	"github.com/pharos-lb/pharos/cluster/config/variable"
 	"github.com/pharos-lb/pharos/proxy/step"
 	"github.com/pharos-lb/pharos/proxy/wire/http1"
@@ -56,9 +57,15 @@ func (f *Forward) serveGuests() {
 			f.serverHeaders[i].value = step.ParseText("")
 		}
 	}
-	// The authentication server may have judged by this header, unless it does not get it.
-	if f.passes([]byte("authorization")) || slices.Contains(variablesIn(f.RequestHeaders, variable.Header), "authorization") {
-		f.serverHeaders = slices.Insert(f.serverHeaders, 0, textHeader{"Authorization", step.ParseText("")})
+	// The authentication server may have judged by these headers. Cookie also has the guest's own cookies.
+	judged := slices.Sorted(slices.Values(variablesIn(f.RequestHeaders, variable.Header)))
+	if f.passes([]byte("authorization")) {
+		judged = append(judged, "authorization")
+	}
+	for _, name := range judged {
+		if name != "cookie" && credential.Suggests(name) {
+			f.serverHeaders = slices.Insert(f.serverHeaders, 0, textHeader{name, step.ParseText("")})
+		}
 	}
 }
 
