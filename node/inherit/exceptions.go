@@ -29,6 +29,7 @@ func plain(r *config.Route) bool {
 // proxy's, where each route has all its settings.
 func Isolated(c config.Config) config.Config {
 	c = mapRoutes(c, (*family).excepted)
+	c = mapRoutes(c, (*family).openToAll)
 	c.Pools = slices.Clone(c.Pools)
 	for i := range c.Pools {
 		spreadTLS(&c.Pools[i])

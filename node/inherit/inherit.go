@@ -7,6 +7,7 @@ package inherit
 import (
 	"cmp"
 	"slices"
+	"sync"
 
 	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/proxy/policy/route"
@@ -59,6 +60,7 @@ type family struct {
 
 	rules   []route.Rule
 	guards  *route.Nesting
+	areas   func() *route.Nesting // see closedArea
 	around  map[int][]route.Outer
 	merging map[int]*firewall // A nil entry is being merged.
 }
@@ -90,6 +92,7 @@ func families(l *config.Listener) func(yield func(*family) bool) {
 
 func newFamily(l *config.Listener, owner string) *family {
 	f := &family{listener: l, around: map[int][]route.Outer{}, merging: map[int]*firewall{}}
+	f.areas = sync.OnceValue(f.nestingOfAreas)
 	if owner == l.Owner && l.Auth.On() {
 		f.auth = l.Auth
 	}

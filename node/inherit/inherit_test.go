@@ -141,6 +141,24 @@ func TestAGuardThatCanNeverApplyIsAGap(t *testing.T) {
 	}
 }
 
+func TestARouteThatOnlyAddsAGuardOpensNoClosedArea(t *testing.T) {
+	for inner, opens := range map[string]bool{
+		"path: /staff/a, max_body: 10MB":                        true,
+		"path: /staff, methods: [POST], limits: [{rate: 1}]":    true,
+		"path: /staff/a, waf: {}":                               true,
+		"path: /staff/a, max_body: 10MB, sources: [10.0.0.0/8]": false,
+		"path: /staff/a, " + login:                              false,
+		"path: /staff/a":                                        false,
+		"path: /staff/help/a, max_body: 10MB":                   false,
+		"path: /other, max_body: 10MB":                          false,
+	} {
+		c := parse(t, "", "path: /staff, sources: [10.0.0.0/8]", "path: /staff, respond: {status: 403}", "path: /staff/help", inner)
+		if gaps := Gaps(c); (len(gaps) > 0) != opens || opens && gaps[0].Path != "listeners[0].routes[3]" || len(Gaps(Isolated(c))) > 0 {
+			t.Errorf("%s: %v", inner, gaps)
+		}
+	}
+}
+
 func TestAServerDoesNotLoseItsPoolsTLSSilently(t *testing.T) {
 	for _, tt := range []struct {
 		own  config.Connection

@@ -72,7 +72,7 @@ type Gap struct {
 	ID string
 }
 
-// Gaps returns the guards of a valid configuration that can never apply, and the servers that lose their pool's TLS.
+// Gaps returns the guards of a valid configuration that can never apply, the routes that open a closed area, and the servers that lose their pool's TLS.
 func Gaps(c config.Config) (all []Gap) {
 	for at := range c.Listeners {
 		l := &c.Listeners[at]
@@ -89,6 +89,7 @@ func Gaps(c config.Config) (all []Gap) {
 			})
 		}
 	}
+	all = append(all, openedAreas(c)...)
 	for at := range c.Pools {
 		all = append(all, lostTLS(diag.Element("pools", at), &c.Pools[at])...)
 	}

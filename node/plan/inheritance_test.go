@@ -15,6 +15,7 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/node/inherit"
 	"github.com/pharos-lb/pharos/proxy"
 )
@@ -141,7 +142,7 @@ func TestAStoredGapBlocksNoOtherChange(t *testing.T) {
 	c := config.Config{Listeners: []config.Listener{{Name: "web", RouteOrder: config.RouteOrderListed, Routes: []config.Route{
 		{Name: "a", Path: "/a", Pool: "app"}, {Name: "b", Path: "/a/b", Respond: &config.Respond{Status: 403}},
 	}}}}
-	if fresh, stored := withGaps(nil, c, config.Config{}), withGaps(nil, c, c); len(fresh) != 1 || len(stored) != 0 {
+	if fresh, stored := withGaps(nil, c, fsm.Desired{}), withGaps(nil, c, fsm.FromSnapshot(config.Snapshot{Config: c})); len(fresh) != 1 || len(stored) != 0 {
 		t.Errorf("a new one: %v; a stored one: %v", fresh, stored)
 	}
 }
@@ -177,6 +178,7 @@ func TestOwnersLearnOnlyTheNameFromThePlatformsLogins(t *testing.T) {
 		"basic":  {"ANN", "ANN", true},
 		"bearer": {"auth: {jwt: {secrets: " + secret + ", claim_headers: {X-Claim: role}}}", "Authorization: Bearer " + token, false},
 		"cookie": {"auth: {jwt: {secrets: " + secret + ", cookie: sso}}", "Cookie: a=b; sso=" + token, true},
+		"key":    {fmt.Sprintf(`auth: {forward: {url: %q, request_headers: {X-Key: "${header.X-Api-Key}"}}}`, judge.URL), "X-Api-Key: " + secret, false},
 		"forward": {
 			fmt.Sprintf(`auth: {forward: {url: %q, headers: [X-Token], server_headers: {X-Key: %s, X-Copy: "${auth.X-Token}"}}}`, judge.URL, secret),
 			"Authorization: Bearer " + token, false,

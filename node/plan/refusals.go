@@ -35,7 +35,7 @@ import (
 // addresses the node has. They come from the parts that would have to run it. Refusals does
 // not check certificates whose keys are sealed.
 func Refusals(c config.Config) diag.FieldErrors {
-	return withGaps(append(refusalsOf(c, proxy.Config.FieldErrors), plainKeyRefusals(c, fsm.State{})...), c, config.Config{})
+	return withGaps(append(refusalsOf(c, proxy.Config.FieldErrors), plainKeyRefusals(c, fsm.State{})...), c, fsm.Desired{})
 }
 
 // EarlyRefusals returns Refusals for the document of a configuration. It begins at once on another CPU, while
@@ -64,7 +64,7 @@ func ClusterRefusals(c config.Config, state fsm.State, known []nodefile.Config, 
 	if err != nil {
 		return diag.FieldErrors{{Message: err.Error()}}
 	}
-	return withGaps(append(refusalsOf(c, check, known...), plainKeyRefusals(c, state)...), c, state.Snapshot.Config)
+	return withGaps(append(refusalsOf(c, check, known...), plainKeyRefusals(c, state)...), c, state.Desired)
 }
 
 // refusalsOf does the same as Refusals, and also checks the configuration with the addresses
@@ -189,13 +189,13 @@ func speakerRefusals(c config.Config, node nodefile.Config) (faults diag.FieldEr
 
 // withGaps adds the settings that would go off silently. It spares those of the stored configuration, which an earlier release
 // has accepted, so that it can still be changed.
-func withGaps(faults diag.FieldErrors, c, stored config.Config) diag.FieldErrors {
+func withGaps(faults diag.FieldErrors, c config.Config, stored fsm.Desired) diag.FieldErrors {
 	if len(faults) > 0 { // The proxy reports routes that can never match, and the conditions of others may be invalid.
 		return faults
 	}
 	spared := sync.OnceValue(func() map[string]bool {
 		all := map[string]bool{}
-		for _, gap := range inherit.Gaps(stored) {
+		for _, gap := range inherit.Gaps(written(stored)) {
 			all[gap.ID] = true
 		}
 		return all

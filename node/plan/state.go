@@ -27,11 +27,7 @@ type Secrets interface {
 // the shared keys. If this node cannot open a key, translate returns an error, since nothing
 // may be served without it.
 func Translate(d fsm.Desired, s Secrets) (proxy.Config, error) {
-	c := d.Snapshot.Config
-	if d.Inheritance == nil {
-		c = inherit.Migrated(c)
-	}
-	opened, err := s.OpenConfig(c)
+	opened, err := s.OpenConfig(written(d))
 	if err != nil {
 		return proxy.Config{}, fmt.Errorf("decrypt the secrets: %w", err)
 	}
@@ -46,6 +42,14 @@ func Translate(d fsm.Desired, s Secrets) (proxy.Config, error) {
 		return proxy.Config{}, err
 	}
 	return pc, nil
+}
+
+// written returns the configuration of a state with all exceptions of its routes written out.
+func written(d fsm.Desired) config.Config {
+	if d.Inheritance == nil {
+		return inherit.Migrated(d.Snapshot.Config)
+	}
+	return d.Snapshot.Config
 }
 
 // WithOperator adds to each server its id, the time of its creation, and the state and weight
