@@ -22,13 +22,15 @@ type appliedFile struct {
 	Format   int             `json:"format"`
 	SHA256   string          `json:"sha256"`             // This is the hash of the bytes of Snapshot or Desired, in hex.
 	Snapshot json.RawMessage `json:"snapshot,omitempty"` // format 1: a config.Snapshot
-	Desired  json.RawMessage `json:"desired,omitempty"`  // formats 2 and 3: an fsm.Desired
+	Desired  json.RawMessage `json:"desired,omitempty"`  // formats 2 to 4: an fsm.Desired
 }
 
 const (
 	appliedFormat = 2
 	// sealedFormat is like appliedFormat, with sealed credentials. Builds that do not know it would send them to servers as they are.
 	sealedFormat = 3
+	// inheritingFormat is the same with an fsm.Inheritance. Builds that do not know it would drop that, and leave inner routes open.
+	inheritingFormat = 4
 
 	appliedRemedy = "no action is needed: the next configuration replaces it"
 )
@@ -114,6 +116,9 @@ func (a *Applied) encode(buffer []byte, desired fsm.Desired) ([]byte, error) {
 	format := appliedFormat
 	if desired.Snapshot.Config.HasSealedCredentials() {
 		format = sealedFormat
+	}
+	if desired.Inheritance != nil {
+		format = inheritingFormat
 	}
 	head := func(sum [sha256.Size]byte) []byte {
 		return fmt.Appendf(nil, `{"format":%d,"sha256":"%x","desired":`, format, sum)
@@ -205,10 +210,10 @@ func decodeApplied(data []byte) (fsm.Desired, error) {
 	switch f.Format {
 	case 1:
 		body = f.Snapshot
-	case appliedFormat, sealedFormat:
+	case appliedFormat, sealedFormat, inheritingFormat:
 	default:
 		err := fmt.Errorf("format %d is unknown", f.Format)
-		if f.Format > sealedFormat {
+		if f.Format > inheritingFormat {
 			err = newerApplied(body, err)
 		}
 		return fsm.Desired{}, err

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -52,6 +53,20 @@ func TestAppliedOfTheFirstFormatIsRead(t *testing.T) {
 	}
 	if got.Snapshot.Version != 4 || got.Revision != 4 || got.Snapshot.Config.Pools[0].Name != "p" || got.Servers["p/s"].ID == "" {
 		t.Errorf("got %+v", got)
+	}
+}
+
+// The previous release ignores unknown fields of this file. It would take over, and save the state without its inheritance.
+func TestAStateWithInheritanceHasAFormatThatThePreviousReleaseRefuses(t *testing.T) {
+	dir, desired := t.TempDir(), snapshot(1)
+	desired.Inheritance = &fsm.Inheritance{Since: 1}
+	if err := saveApplied(dir, desired); err != nil {
+		t.Fatal(err)
+	}
+	data, _ := os.ReadFile(appliedName(dir))
+	got, _, err := LoadApplied(dir)
+	if err != nil || got.Inheritance == nil || !bytes.HasPrefix(data, []byte(`{"format":4,`)) {
+		t.Errorf("%.20s has the inheritance %v: %v", data, got.Inheritance, err)
 	}
 }
 
