@@ -561,17 +561,6 @@ func (h *testCluster) runs(name string, build uint64) {
 	h.gossip.set(peers.Member{Name: name, Control: h.members[name].address, Alive: true, Ready: true, Build: build})
 }
 
-// client returns a client that connects to one member with the certificate of another.
-func (h *testCluster) client(t *testing.T, as, to string) *apiclient.Client {
-	t.Helper()
-	client, err := apiclient.Dial(h.members[as].identity, h.members[to].address, apiclient.Patient)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = client.Close() })
-	return client
-}
-
 // conn returns a bare gRPC connection to a member.
 func (h *testCluster) conn(t *testing.T, as transport.Credentials, to string) *grpc.ClientConn {
 	t.Helper()

@@ -37,6 +37,17 @@ func (h *testCluster) operatorAs(t *testing.T, role, to string) *apiclient.Clien
 	return client
 }
 
+// client returns a client that connects to one member with the certificate of another.
+func (h *testCluster) client(t *testing.T, as, to string) *apiclient.Client {
+	t.Helper()
+	client, err := apiclient.Dial(h.members[as].identity, h.members[to].address, apiclient.Patient)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = client.Close() })
+	return client
+}
+
 // operatorDir returns a directory with a new certificate of the operator ann.
 func (h *testCluster) operatorDir(t *testing.T, role string) string {
 	t.Helper()
