@@ -97,9 +97,12 @@ func TestAnIsolatedRouteInheritsNothing(t *testing.T) {
 
 func TestTheListNamesBothKinds(t *testing.T) {
 	got := List(parse(t, "waf: {mode: block},", "path: /a, "+login+", limits: [{rate: 1}]", "path: /a/plain", "path: /a/adds, limits: [{rate: 5}]",
-		"path: /a/open, auth: {enabled: false}, limits: []", "path: /a/open/b", "path: /b, waf: {paranoia: 2}"))
+		"path: /a/open, auth: {enabled: false}, limits: []", "path: /a/open/b", "path: /b, waf: {paranoia: 2}", "path: /a/plain/b, limits: [{rate: 5}]"))
 	want := []Inherited{
-		{"web", "r1", "r0", []string{"auth", "limits"}, true}, {"web", "r2", "r0", []string{"auth"}, false}, {"web", "r5", "", []string{"waf"}, false},
+		{"web", "r1", "r0", []string{"auth", "limits"}, true},
+		{"web", "r2", "r0", []string{"auth"}, false},
+		{"web", "r5", "", []string{"waf"}, false},
+		{"web", "r6", "r0", []string{"auth"}, true},
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v", got)

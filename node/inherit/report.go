@@ -16,19 +16,38 @@ type Inherited struct {
 	Route    string   `json:"route"`
 	From     string   `json:"from,omitempty"` // the outer route; empty: the listener
 	Keys     []string `json:"keys"`           // auth, limits, waf, max_body
-	// Plain says that the route adds no guard. If the previous release has stored it, it stays an exception.
+	// Plain says that the route, or one around it, adds no guard. If the previous release has stored it, it stays an exception.
 	Plain bool `json:"plain"`
 }
 
 // List returns what the routes of a valid configuration inherit from outer routes, and their WAFs from the listener.
 func List(c config.Config) (all []Inherited) {
+	type heir struct{ listener, route, from string }
+	stored := map[heir][]string{}
+	for _, one := range list(Migrated(c)) {
+		stored[heir{one.Listener, one.Route, one.From}] = one.Keys
+	}
+	for _, one := range list(c) {
+		kept := func(key string) bool { return slices.Contains(stored[heir{one.Listener, one.Route, one.From}], key) }
+		keys := one.Keys
+		for _, one.Plain = range []bool{false, true} {
+			one.Keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return kept(key) == one.Plain })
+			if len(one.Keys) > 0 {
+				all = append(all, one)
+			}
+		}
+	}
+	return all
+}
+
+func list(c config.Config) (all []Inherited) {
 	for at := range c.Listeners {
 		l := &c.Listeners[at]
 		for f := range families(l) {
 			for i, r := range f.routes {
 				for _, o := range f.outers(i) {
 					if keys := f.inheritedKeys(i, o.Rule); len(keys) > 0 {
-						all = append(all, Inherited{l.Name, r.Name, f.routes[o.Rule].Name, keys, plain(r)})
+						all = append(all, Inherited{Listener: l.Name, Route: r.Name, From: f.routes[o.Rule].Name, Keys: keys})
 					}
 				}
 				if r.WAF.On() && len(f.firewall(i).from) == 0 && !reflect.DeepEqual(f.firewall(i).WAF, r.WAF) {
