@@ -172,6 +172,7 @@ func (d *draft) frontend(pools map[string]*pool.Pool, before *frontend.Frontend,
 		rule.Rewrite = stepOf[*step.Rewrite](rule.Steps)
 		if secrets := stepOf[*auth.Secrets](rule.Steps); secrets != nil {
 			rule.Withholder = secrets
+			s.Secrets = secrets
 		}
 		if r.ForGuests != nil {
 			rule.Checks[route.PlatformLogin] = []step.Step{r.ForGuests}

@@ -185,6 +185,8 @@ func TestOwnersLearnOnlyTheNameFromThePlatformsLogins(t *testing.T) {
 		},
 	} {
 		owners := []string{
+			"shop: headers: [{name: Authorization, regex: '.{20,}'}], respond: {status: 418}",
+			"shop: when: [{text: '${cookie.sso}${header.x-api-key}', regex: '.{20,}'}], respond: {status: 418}",
 			"shop: pool: theirs, rewrite: {request_headers: {set: {X-Loot: 'a${header.authorization}${cookie.sso}'}}}",
 			fmt.Sprintf("blog: pool: theirs, auth: {forward: {url: %q, headers: [X-Seen]}, user_header: X-Blogger}", theirs.URL),
 		}
@@ -216,6 +218,24 @@ func TestOwnersLearnOnlyTheNameFromThePlatformsLogins(t *testing.T) {
 	}
 }
 
+func TestAnOwnerCanUseThePlatformsSingleSignOn(t *testing.T) {
+	judge := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, err := r.Cookie("sso"); err != nil {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
+	defer judge.Close()
+	g := newGuardRig(t)
+	g.listenShared(t, "", fmt.Sprintf(`path: /staff, pool: app, auth: {forward: {url: %q, request_headers: {Cookie: "sso=${cookie.sso}"}}}`, judge.URL),
+		fmt.Sprintf("shop: pool: app, auth: {forward: {url: %q}}", judge.URL),
+		fmt.Sprintf(`blog: pool: app, auth: {forward: {url: %q, server_headers: {X-Role: "${cookie.sso}"}}}`, judge.URL))
+	for request, want := range map[string]string{"GET shop.example/": "/", "GET shop.example/staff": "/staff", "GET blog.example/": "401"} {
+		if got := g.ask(t, request, "Cookie: sso=a"); got != want {
+			t.Errorf("%s: got %s, want %s", request, got, want)
+		}
+	}
+}
+
 func TestTheListenersHeadersHoldForOwners(t *testing.T) {
 	theirs := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Strict-Transport-Security", "max-age=0")
@@ -224,13 +244,13 @@ func TestTheListenersHeadersHoldForOwners(t *testing.T) {
 	g := newGuardRig(t)
 	g.pools += fmt.Sprintf("  - {name: theirs, servers: [{name: s, address: %q}]}\n", theirs.Listener.Addr())
 	g.adapt = func(c *proxy.Config) { c.Listeners[0].HTTP.HSTS = []byte("max-age=60") }
-	g.listenShared(t, "failure_headers: {X-Frame-Options: deny},", "shop: pool: theirs",
-		"blog: pool: theirs, ANN, failure_headers: {x-frame-options: allow, X-Own: own}")
+	g.listenShared(t, "failure_headers: {X-Frame-Options: deny},", "shop: pool: theirs", "path: /staff, pool: app, BOB",
+		"blog: pool: theirs, ANN, failure_headers: {x-frame-options: allow, X-Own: 'own${header.authorization}'}")
 	for host, want := range map[string]http.Header{
 		"shop.example": {"Strict-Transport-Security": {"max-age=60"}},
 		"blog.example": {"X-Frame-Options": {"deny"}, "X-Own": {"own"}},
 	} {
-		res, err := g.send("GET / HTTP/1.1\r\nHost: " + host + "\r\n\r\n")
+		res, err := g.send("GET / HTTP/1.1\r\nHost: " + host + "\r\n" + g.credentials["bob"] + "\r\n\r\n")
 		if err != nil {
 			t.Fatal(err)
 		}

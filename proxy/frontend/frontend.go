@@ -40,6 +40,8 @@ type Frontend struct {
 	Table   *route.Table // nil: no routes
 	Rules   []Rule       // by the index that Table gives
 	Facts   *route.Facts // the conditions of Rules on header fields and cookies; nil: there are none
+	// Secrets hides the platform's credentials from the conditions of other owners; nil: there is nothing to hide.
+	Secrets step.Withholder
 
 	// Steps process each request before a route is selected, and Unrouted process the
 	// requests that match no route.

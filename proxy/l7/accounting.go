@@ -158,6 +158,10 @@ func (ac *accounting) remember() {
 		name = x.rule.Name
 	}
 	v := &x.w.view
+	if x.frontend.Facts != nil { // An owner can ask which of its conditions the recorded requests have met.
+		v.Veil()
+		defer v.Unveil()
+	}
 	s.Note(x.l.Name, name, v, v.req.Host, v.req.Target, x.frontend.Facts, x.w.loop.Now())
 }
 

@@ -39,9 +39,18 @@ func (x *exchange) route() {
 		x.steps.wants().checks = d.Checks
 	}
 	if rule != nil && rule.FailureHeaders != nil {
-		x.steps.failure = rule.FailureHeaders.For(v)
+		x.steps.failure = v.failureHeaders(rule)
 	}
 	x.steps.proceed(x.frontend.StepsOf(&d))
+}
+
+// failureHeaders returns a route's fields for errors. An owner's scripts can read them, so its variables get no credentials.
+func (v *view) failureHeaders(rule *frontend.Rule) *step.Edits {
+	if rule.Withholder != nil {
+		v.Veil()
+		defer v.Unveil()
+	}
+	return rule.FailureHeaders.For(v)
 }
 
 // proceed leads the request in view through the last steps, and then to a server.
@@ -182,4 +191,28 @@ func (pl *pipeline) disclose(checks []step.Step) []step.Step {
 		pl.x.w.view.req.Fields = slices.Clone(fields)
 	}
 	return append(checks, rule.Withholder)
+}
+
+// Veil implements [route.Veiler].
+func (v *view) Veil() {
+	secrets := v.x.frontend.Secrets
+	if secrets == nil {
+		return
+	}
+	v.veiled = v.veiled[:0]
+	for _, f := range v.req.Fields {
+		value, shown := secrets.Tested(f)
+		if f.Value = value; shown {
+			v.veiled = append(v.veiled, f)
+		}
+	}
+	v.unveiled = v.req.Fields
+	v.req.Fields = v.veiled
+}
+
+// Unveil implements [route.Veiler].
+func (v *view) Unveil() {
+	if v.x.frontend.Secrets != nil {
+		v.req.Fields = v.unveiled
+	}
 }

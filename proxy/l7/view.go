@@ -30,12 +30,13 @@ type view struct {
 	path, query []byte
 	hostBuf     [256]byte // a name has at most 253 characters (RFC 1035 section 2.3.4)
 
-	added   []http1.Field // the fields that steps have added
-	onward  []http1.Field
-	scratch [8][512]byte
-	lent    int // This many buffers of scratch are in use.
-	tls     tls.ConnectionState
-	counted []poolCount // Conditions have asked for these pools.
+	added            []http1.Field // the fields that steps have added
+	onward           []http1.Field
+	veiled, unveiled []http1.Field // see Veil
+	scratch          [8][512]byte
+	lent             int // This many buffers of scratch are in use.
+	tls              tls.ConnectionState
+	counted          []poolCount // Conditions have asked for these pools.
 }
 
 type poolCount struct {

@@ -209,6 +209,8 @@ type Result struct {
 type Withholder interface {
 	// Shown returns what remains of a field's value, and whether the field stays at all.
 	Shown(f http1.Field) (value []byte, shown bool)
+	// Tested is like Shown for the conditions of routes, which see a request before any step has removed a field.
+	Tested(f http1.Field) (value []byte, shown bool)
 }
 
 // Reached names the resource that a step has found for a request, such as the index file of a directory. If its path has

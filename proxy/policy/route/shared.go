@@ -158,7 +158,8 @@ func (s *sharing) decide(r Request) Decision {
 			return Decision{Rule: None, Reason: why}
 		}
 	}
-	d := s.parts[n].among(s.parts[n].Decide(r))
+	var d Decision
+	veiled(r, true, func() { d = s.parts[n].among(s.parts[n].Decide(r)) })
 	switch {
 	case d.Reason == NoRule:
 		return platform.among(platform.Decide(r))
@@ -209,12 +210,14 @@ func (s *sharing) extend(r Request, d Decision, path []byte, moved bool) Decisio
 		at = s.where[d.Rule]
 	}
 	p, taken, own := &s.parts[at.part], d.Rule, Decision{Rule: int(at.rule), Reason: d.Reason}
-	switch {
-	case !moved:
-		own = p.Reach(r, own, path)
-	case p.Watches(own.Rule):
-		own = p.Move(r, own, path)
-	}
+	veiled(r, at.part > 0, func() {
+		switch {
+		case !moved:
+			own = p.Reach(r, own, path)
+		case p.Watches(own.Rule):
+			own = p.Move(r, own, path)
+		}
+	})
 	switch d = d.and(p.among(own), taken); {
 	case at.part == 0 || s.guards == nil || d.Rule != taken:
 		return d
@@ -224,6 +227,15 @@ func (s *sharing) extend(r Request, d Decision, path []byte, moved bool) Decisio
 	i := s.inquire(r)
 	i.reading(path, None)
 	return d.and(s.forOwner(i.decision()), None)
+}
+
+// veiled calls test, for an owner's rules without the platform's credentials.
+func veiled(r Request, forOwner bool, test func()) {
+	if v, is := r.(Veiler); is && forOwner {
+		v.Veil()
+		defer v.Unveil()
+	}
+	test()
 }
 
 func (s *sharing) inquire(r Request) inquiry {

@@ -15,6 +15,14 @@ type Request interface {
 	NextHeader(lower string, from int) (value []byte, next int, ok bool)
 }
 
+// Veiler is a Request that may have credentials for the platform, which the rules of an owner must not test: the owner
+// could guess them piece by piece.
+type Veiler interface {
+	// Veil hides them until Unveil is called.
+	Veil()
+	Unveil()
+}
+
 // Compare says which values count if a request has several header fields, cookies or parameters of one name.
 type Compare string
 

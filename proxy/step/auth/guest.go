@@ -57,16 +57,19 @@ func (f *Forward) serveGuests() {
 			f.serverHeaders[i].value = step.ParseText("")
 		}
 	}
-	// The authentication server may have judged by these headers. Cookie also has the guest's own cookies.
-	judged := slices.Sorted(slices.Values(variablesIn(f.RequestHeaders, variable.Header)))
-	if f.passes([]byte("authorization")) {
-		judged = append(judged, "authorization")
+	for _, name := range f.tokenHeaders(f.RequestHeaders) {
+		f.serverHeaders = slices.Insert(f.serverHeaders, 0, textHeader{name, step.ParseText("")})
 	}
-	for _, name := range judged {
-		if name != "cookie" && credential.Suggests(name) {
-			f.serverHeaders = slices.Insert(f.serverHeaders, 0, textHeader{name, step.ParseText("")})
-		}
+}
+
+// tokenHeaders returns the client's headers by which the authentication server may judge, in lower case. Cookie is not among
+// them, since it also has the guest's own cookies.
+func (q *question) tokenHeaders(configured map[string]string) []string {
+	names := slices.Sorted(slices.Values(variablesIn(configured, variable.Header)))
+	if q.passes([]byte("authorization")) {
+		names = append(names, "authorization")
 	}
+	return slices.DeleteFunc(names, func(name string) bool { return name == "cookie" || !credential.Suggests(name) })
 }
 
 // variablesIn returns the names of the headers or cookies that some texts read.
@@ -87,6 +90,8 @@ func variablesIn(texts map[string]string, kind variable.Name) (names []string) {
 type Secrets struct {
 	cookies []string
 	users   map[string]bool
+	tokens  []string // A login removes these headers from the requests that it sees.
+	servers []string // the URLs of the platform's authentication servers
 }
 
 // NewSecrets returns the step for the logins of the platform in a listener, or nil if there are none.
@@ -99,8 +104,14 @@ func NewSecrets(l *config.Listener) *Secrets {
 		switch seen[a] = true; {
 		case a.JWT != nil && a.JWT.Cookie != "":
 			s.cookies = append(s.cookies, a.JWT.Cookie)
+		case a.JWT != nil && onGuestHosts:
+			s.tokens = append(s.tokens, "authorization")
 		case a.Forward != nil:
 			s.cookies = append(s.cookies, variablesIn(a.Forward.RequestHeaders, variable.Cookie)...)
+			s.servers = append(s.servers, a.Forward.URL)
+			if q := newQuestion(*a.Forward); onGuestHosts {
+				s.tokens = append(s.tokens, q.tokenHeaders(a.Forward.RequestHeaders)...)
+			}
 		case a.Basic != nil && onGuestHosts:
 			for _, line := range a.Basic.Users {
 				name, _, _ := strings.Cut(line, ":")
@@ -134,13 +145,48 @@ func NewSecrets(l *config.Listener) *Secrets {
 	if len(seen) == 0 {
 		return nil
 	}
-	slices.Sort(s.cookies)
-	s.cookies = slices.Compact(s.cookies)
+	s.cookies = slices.Compact(slices.Sorted(slices.Values(s.cookies)))
+	s.tokens = slices.Compact(slices.Sorted(slices.Values(s.tokens)))
 	return s
+}
+
+// Trusts reports whether a guest's login may see the credentials: it checks them itself, or asks a server of the platform
+// and copies nothing of the request to another place. s may be nil.
+func (s *Secrets) Trusts(a *config.Auth) bool {
+	if s == nil || a == nil || a.Forward == nil {
+		return true
+	}
+	f := a.Forward
+	for _, texts := range []map[string]string{f.ServerHeaders, {"": f.SignIn}} {
+		if len(variablesIn(texts, variable.Header))+len(variablesIn(texts, variable.Cookie)) > 0 {
+			return false
+		}
+	}
+	for name := range f.RequestHeaders { // The server might repeat any other header in its response.
+		one := map[string]string{name: f.RequestHeaders[name]}
+		if !hasHeader([]string{"Cookie", "Authorization"}, name) && len(variablesIn(one, variable.Header))+len(variablesIn(one, variable.Cookie)) > 0 {
+			return false
+		}
+	}
+	return slices.Contains(s.servers, f.URL)
 }
 
 // Request implements [step.Step].
 func (s *Secrets) Request(step.Request) step.Result { return step.Result{Withhold: s} }
+
+// Tested implements [step.Withholder]. Of a token, a condition sees only that there is one, and its scheme.
+func (s *Secrets) Tested(f http1.Field) (value []byte, shown bool) {
+	value, shown = s.Shown(f)
+	switch {
+	case !shown || !isAmong(f.Name, s.tokens):
+		return value, shown
+	case len(value) > len("bearer ") && http1.EqualFold(value[:len("bearer ")], "bearer "):
+		return hiddenBearer, true
+	}
+	return hiddenBearer[len("Bearer "):], true
+}
+
+var hiddenBearer = []byte("Bearer -")
 
 // Shown implements [step.Withholder].
 func (s *Secrets) Shown(f http1.Field) (value []byte, shown bool) {

@@ -32,9 +32,9 @@ func (r *route) steps() (all []step.Step) {
 	phases := []phase{
 		{r.shared.tracing != nil, r.tracing}, // first, so that the spans cover all other steps
 		{r.guest(), func() step.Step { return r.shared.loginForGuests(r.shared.listener.Auth) }},
-		{r.guest() && r.asksAuthServer(), r.secrets}, // The guest's authentication server must not see them either.
-		{r.index >= 0 || r.forwards(), r.auth},       // Without a route and a pool, a request gets a redirect to HTTPS, or 404.
-		{r.guest() && !r.asksAuthServer(), r.secrets},
+		{r.guest() && !r.shared.secrets().Trusts(r.Auth), r.secrets},
+		{r.index >= 0 || r.forwards(), r.auth}, // Without a route and a pool, a request gets a redirect to HTTPS, or 404.
+		{r.guest() && r.shared.secrets().Trusts(r.Auth), r.secrets},
 		{len(r.LogFields) > 0, func() step.Step { return step.NewLogFields(r.Route) }},
 		{r.guest() && r.WAF != nil && r.Serves(), func() step.Step { return r.shared.waf }},
 		{r.Serves(), r.waf}, // after auth and limits, which are cheaper
@@ -98,8 +98,6 @@ func (r *route) auth() step.Step {
 	}
 	return once(r.shared.logins, cmp.Or(r.Auth, r.shared.listener.Auth), auth.New)
 }
-
-func (r *route) asksAuthServer() bool { return r.Auth != nil && r.Auth.Forward != nil }
 
 func (r *route) secrets() step.Step {
 	if s := r.shared.secrets(); s != nil {
