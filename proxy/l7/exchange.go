@@ -168,6 +168,7 @@ func (x *exchange) forward() {
 	measures := x.request.chunked && p.protocol == nil && x.upload.addsLength()
 	waits, expects := measures || x.upload.mustWait(req), req.Continue
 	req.Continue = expects && !waits && gateway == nil // the server must not invite the body again
+	x.request.expects = req.Continue
 	x.request.write(&x.w.view, &p)
 	x.w.view.noteCredentials()
 	x.request.key = target.Key(&x.w.view)

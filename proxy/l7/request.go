@@ -34,6 +34,7 @@ type requestFacts struct {
 	protocol   []byte // the protocol that the client asks to switch to, as a part of head; nil: none
 	chunked    bool   // the body has no length in advance
 	withBody   bool
+	expects    bool // the server is asked for 100 (Continue), for which the client may wait
 	grpc       bool // it is a call of gRPC
 	reported   bool // a trusted proxy has reported its origin
 

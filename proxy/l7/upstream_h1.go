@@ -222,9 +222,10 @@ func (u *serverConn) readHead(b []byte) (n int, fine bool) {
 
 // postponeChallenge makes a login's challenge wait until the server has the whole request, and reports whether it must. An
 // early response would close both connections, and the handshake would fail. The server reads the rest for the same reason.
-// A client that has sent none of its body may be waiting for 100 (Continue), so it gets the challenge at once.
+// A client that still waits for 100 (Continue) gets the challenge at once.
 func (u *serverConn) postponeChallenge(res *http1.Response) bool {
-	u.postponed = u.login != nil && res.KeepAlive && u.x.request.bytes > 0 && !u.delivered() && login.Continues(res)
+	waits := u.x.request.expects && u.x.request.bytes == 0
+	u.postponed = u.login != nil && res.KeepAlive && !waits && !u.delivered() && login.Continues(res)
 	if u.postponed {
 		u.conn.Pause()
 	}
