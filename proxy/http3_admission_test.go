@@ -195,7 +195,8 @@ func TestTheMemoryBudgetCountsWhatQUICMayHold(t *testing.T) {
 	p := start(t, config)
 	modest, _ := visitByQUIC(t, p, trusting(config))
 	greedy, got := uploadByQUIC(t, p, trusting(config), strings.NewReader(strings.Repeat("x", 900<<10)))
-	if n := p.forwarders.clientBytes(); got != "200 OK" || n < 900<<10 {
+	const windows = 8 * 64 << 10 // The request has ended, but the received bytes could have filled the unidirectional streams.
+	if n := p.forwarders.clientBytes(); got != "200 OK" || n < windows {
 		t.Fatalf("got %s, and an estimate of %d bytes", got, n)
 	}
 	(&budgetEnforcer{forwarders: &p.forwarders}).resetLargest(1, 0)

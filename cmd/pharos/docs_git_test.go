@@ -138,9 +138,10 @@ pools:
 	view := []string{"--address", n1.address, "--token-file", r.put("token", n1.must(t, "", "token", "create", "--role", "view", "--name", "ci"))}
 	same("for the role view", n1, view...)
 	routers(seal(n1, rand.Text()))
-	same("for the role view, with another password", n1, view...)
-	if out := n1.must(t, "", diff...); !strings.Contains(out, "password") {
-		t.Errorf("another password is no change: %s", out)
+	for _, flags := range [][]string{nil, view} {
+		if out := n1.must(t, "", append(diff, flags...)...); !strings.Contains(out, "password: (changed)") {
+			t.Errorf("another password is no change with %v: %s", flags, out)
+		}
 	}
 
 	r.put("platform/pools.yaml", pools+"    balance: best\n")
