@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/node/mandate"
 	"github.com/pharos-lb/pharos/node/plan"
 )
 
@@ -69,7 +72,12 @@ func TestAllNodesKeepTheActiveServer(t *testing.T) {
 	c.stops["n1"]()
 	c.stops["n2"]()
 
+	// A directory from before leases serves alone.
+	if err := os.Remove(filepath.Join(c.nodes["n2"].opts.Dir, mandate.FileName)); err != nil {
+		t.Fatal(err)
+	}
 	c.start(t, "n2")
+	await("b", 2, "n2")
 	c.start(t, "n3")
 	await("b", 2, "n2", "n3")
 	down[1].Store(true)

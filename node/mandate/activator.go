@@ -64,6 +64,7 @@ type call struct {
 
 // Run works until ctx ends.
 func (a *Activator) Run(ctx context.Context) error {
+	unleased := a.Enforcer.NeverLeased()
 	ledger := NewLedger(a.Enforcer.Decide(true))
 	defer a.Enforcer.Decide(false)
 	var calls sync.WaitGroup
@@ -101,6 +102,9 @@ func (a *Activator) Run(ctx context.Context) error {
 		ledger.Agree(agreed, state.revision, now)
 		a.Enforcer.Set(ledger.Lease())
 
+		if leader, _ := a.Cluster.Leader(); leader != "" {
+			unleased = false
+		}
 		var retry <-chan time.Time
 		if len(pools) > 0 {
 			retry = time.After(retryActive)
@@ -111,7 +115,10 @@ func (a *Activator) Run(ctx context.Context) error {
 				claim := fsm.ActiveClaim{Revision: state.revision, Digest: state.digest, Voters: store.Voting(members)}
 				// The only member keeps its lease even if its log has failed.
 				alone := ledger.Holds(now) && slices.Equal(namesOf(members), []string{a.Self})
-				confirmed := func(ctx context.Context) bool { return alone || a.poll(ctx, members, claim) }
+				trusting := unleased
+				confirmed := func(ctx context.Context) bool {
+					return alone || a.poll(ctx, members, claim) || trusting && a.othersRefuse(ctx, members)
+				}
 				start(&polling, func(ctx context.Context) func() time.Duration { return renew(ctx, ledger, confirmed) })
 			}
 			if revision := ledger.Awaited(now); revision > 0 {

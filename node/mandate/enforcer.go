@@ -3,6 +3,7 @@ package mandate
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"maps"
 	"os"
 	"sync"
@@ -80,6 +81,13 @@ func (k *Enforcer) Inherit(agreed map[string]pool.Mandate) {
 		}
 	}
 	k.take(w)
+}
+
+// NeverLeased reports whether no lease was ever written to the data directory. If the directory has an active server nonetheless,
+// a release without leases has stored it, and a node that starts alone serves it as that release did, until it finds a leader.
+func (k *Enforcer) NeverLeased() bool {
+	_, err := os.Stat(k.path)
+	return errors.Is(err, os.ErrNotExist)
 }
 
 // Decide says whether this process has the control plane, and so calls Set. It returns the present lease, once that is in the
