@@ -127,8 +127,9 @@ func (r *runner) attach(want []string) (err error) {
 	return err
 }
 
-// returnGrace is how long a node that was cut off still awaits the answers of the other nodes.
-const returnGrace = probeFall * probeInterval
+// returnGrace is how long a node that was cut off still awaits the answers of the other nodes. In a fabric, the routes
+// to and from them return one by one, and some later than the node's first session. Meanwhile, it resets no connection.
+const returnGrace = 2 * time.Second
 
 // whomToAsk returns the nodes that work. Nodes that have not answered the last probe, or
 // whose heartbeats are missing, are asked last.

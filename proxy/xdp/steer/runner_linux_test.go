@@ -23,6 +23,7 @@ func TestANodeThatWasCutOffAwaitsTheOthers(t *testing.T) {
 		{"the other node is dead", 0, false, 0},
 		{"this node is cut off", time.Second, true, 1},
 		{"its router is back first", probeInterval, false, 1},
+		{"the route to the other node is still missing", time.Second, false, 1},
 		{"the other node stays silent", returnGrace, false, 0},
 	} {
 		now, r.table.CutOff = now.Add(step.after), step.cutOff
