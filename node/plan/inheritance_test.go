@@ -218,6 +218,50 @@ func TestOwnersLearnOnlyTheNameFromThePlatformsLogins(t *testing.T) {
 	}
 }
 
+func TestAnOwnerGetsItsOwnCookiesButNoUnnamedSession(t *testing.T) {
+	session, cart := rand.Text(), rand.Text()
+	judge := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.SetCookie(w, &http.Cookie{Name: "sso", Value: session, Path: "/"})
+	}))
+	defer judge.Close()
+	theirs := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.SetCookie(w, &http.Cookie{Name: "__Host-cart", Value: cart, Path: "/", MaxAge: 60})
+		http.SetCookie(w, &http.Cookie{Name: "sso", Value: "a-guess-of-the-owner", Path: "/staff"})
+		_, _ = io.WriteString(w, r.Header.Get("Cookie"))
+	}))
+	defer theirs.Close()
+	for _, h3 := range []bool{false, true} {
+		g := newGuardRig(t)
+		if h3 {
+			g.useHTTP3()
+		}
+		g.pools += fmt.Sprintf("  - {name: theirs, servers: [{name: s, address: %q}]}\n", theirs.Listener.Addr())
+		g.listenShared(t, "", "shop: when: [{text: '${cookie.sso}', regex: '^[A-Z2-7]+$'}], respond: {status: 418}", "shop: pool: theirs",
+			fmt.Sprintf("path: /staff, pool: theirs, auth: {forward: {url: %q, client_headers: [Set-Cookie]}}", judge.URL))
+		res, err := g.send("GET /staff HTTP/1.1\r\nHost: shop.example\r\n\r\n")
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = res.Body.Close()
+		jar := "Cookie: theme=dark"
+		for _, c := range res.Cookies() {
+			jar += "; " + c.Name + "=" + c.Value
+			if strings.HasPrefix(c.Name, "__Host-cart") && (c.MaxAge != 60 || c.Path != "/") {
+				t.Errorf("%s does not last as long as the cart", c)
+			}
+		}
+		if got := g.ask(t, "GET other/staff", jar); !strings.Contains(got, session) {
+			t.Errorf("the platform's server got only %s", got)
+		}
+		for _, path := range []string{"/staff", "/"} {
+			got := g.ask(t, "GET shop.example"+path, jar)
+			if strings.Contains(got, session) || !strings.Contains(got, "__Host-cart="+cart) || !strings.Contains(got, "theme=dark") {
+				t.Errorf("at %s, the owner's server got %s", path, got)
+			}
+		}
+	}
+}
+
 func TestAnOwnerCanUseThePlatformsSingleSignOn(t *testing.T) {
 	judge := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, err := r.Cookie("sso"); err != nil {

@@ -266,6 +266,9 @@ func (a *answer) fieldsOut(res *http1.Response) []http1.Field {
 			out = append(http1.Without(out, f.Name), f)
 		}
 	}
+	if x.rule != nil && x.rule.Withholder != nil {
+		out = x.frontend.Secrets.AppendReceipts(out, kept)
+	}
 	out = transform.AppendPrivate(out, kept)
 	w.fields = out
 	return out

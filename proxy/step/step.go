@@ -211,6 +211,9 @@ type Withholder interface {
 	Shown(f http1.Field) (value []byte, shown bool)
 	// Tested is like Shown for the conditions of routes, which see a request before any step has removed a field.
 	Tested(f http1.Field) (value []byte, shown bool)
+	// AppendReceipts adds to the fields of a response what Shown needs to recognize their cookies. The cookies among foreign
+	// are not the route's own, and stay hidden.
+	AppendReceipts(fields, foreign []http1.Field) []http1.Field
 }
 
 // Reached names the resource that a step has found for a request, such as the index file of a directory. If its path has

@@ -72,6 +72,12 @@ func (q *question) tokenHeaders(configured map[string]string) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return name == "cookie" || !credential.Suggests(name) })
 }
 
+// readsAnyCookie reports whether the authentication server gets the client's cookies, and the configuration names none of them.
+func (q *question) readsAnyCookie(configured map[string]string) bool {
+	getsAll := q.passes([]byte("cookie")) || slices.Contains(variablesIn(configured, variable.Header), "cookie")
+	return getsAll && len(variablesIn(configured, variable.Cookie)) == 0
+}
+
 // variablesIn returns the names of the headers or cookies that some texts read.
 func variablesIn(texts map[string]string, kind variable.Name) (names []string) {
 	for _, text := range texts {
@@ -92,6 +98,8 @@ type Secrets struct {
 	users   map[string]bool
 	tokens  []string // A login removes these headers from the requests that it sees.
 	servers []string // the URLs of the platform's authentication servers
+
+	unnamedCookie bool // One of the servers gets all cookies, so any of them may be its session.
 }
 
 // NewSecrets returns the step for the logins of the platform in a listener, or nil if there are none.
@@ -109,7 +117,9 @@ func NewSecrets(l *config.Listener) *Secrets {
 		case a.Forward != nil:
 			s.cookies = append(s.cookies, variablesIn(a.Forward.RequestHeaders, variable.Cookie)...)
 			s.servers = append(s.servers, a.Forward.URL)
-			if q := newQuestion(*a.Forward); onGuestHosts {
+			q := newQuestion(*a.Forward)
+			s.unnamedCookie = s.unnamedCookie || q.readsAnyCookie(a.Forward.RequestHeaders)
+			if onGuestHosts {
 				s.tokens = append(s.tokens, q.tokenHeaders(a.Forward.RequestHeaders)...)
 			}
 		case a.Basic != nil && onGuestHosts:
@@ -194,13 +204,16 @@ func (s *Secrets) Shown(f http1.Field) (value []byte, shown bool) {
 		name, _, ok := read(f.Value)
 		return f.Value, !ok || !s.users[name]
 	}
-	if f.Kind != http1.Cookie || !slices.ContainsFunc(s.cookies, func(name string) bool { return bytes.Contains(f.Value, []byte(name)) }) {
+	mentioned := func(name string) bool { return bytes.Contains(f.Value, []byte(name)) }
+	if f.Kind != http1.Cookie || !s.unnamedCookie && !slices.ContainsFunc(s.cookies, mentioned) {
 		return f.Value, true
 	}
 	pairs := slices.DeleteFunc(bytes.Split(f.Value, []byte(";")), func(pair []byte) bool {
-		name, _, _ := bytes.Cut(pair, []byte("="))
-		return slices.Contains(s.cookies, string(bytes.Trim(name, " \t")))
+		return slices.Contains(s.cookies, string(parseCookie(pair).name))
 	})
+	if s.unnamedCookie {
+		pairs = withReceipts(pairs)
+	}
 	value = bytes.TrimLeft(bytes.Join(pairs, []byte(";")), " \t")
 	return value, len(value) > 0
 }
