@@ -10,7 +10,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/pharos-lb/pharos/cluster/compat"
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/node/mandate"
 	"github.com/pharos-lb/pharos/node/plan"
 )
@@ -76,10 +78,19 @@ func TestAllNodesKeepTheActiveServer(t *testing.T) {
 	if err := os.Remove(filepath.Join(c.nodes["n2"].opts.Dir, mandate.FileName)); err != nil {
 		t.Fatal(err)
 	}
+	builds := fmt.Appendf(nil, `{"members": {"n1": %d, "n3": %[1]d}}`, uint64(compat.WithoutLeases))
+	if err := os.WriteFile(filepath.Join(c.nodes["n2"].opts.Dir, "builds.json"), builds, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	c.start(t, "n2")
 	await("b", 2, "n2")
+	c.start(t, "n1")
 	c.start(t, "n3")
-	await("b", 2, "n2", "n3")
+	await("b", 2, "n1", "n2", "n3")
+	c.await(t, "n2 to accept changes", func() bool {
+		return c.nodes["n2"].api.CanRead(t.Context(), fsm.New(), fsm.Command{EndDrill: &fsm.EndDrill{}}) == nil
+	})
+	c.stops["n1"]()
 	down[1].Store(true)
 	await("a", 1, "n2", "n3")
 }

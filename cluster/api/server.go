@@ -271,3 +271,6 @@ func (s *Server) CanRead(ctx context.Context, state fsm.State, c fsm.Command) er
 func (s *Server) MayJoin(ctx context.Context, name string, lacks func(vocab.Vocabulary) ([]string, error)) error {
 	return s.builds.MayJoin(ctx, name, lacks)
 }
+
+// OthersAwait reports whether the other voters change nothing until they have heard from this node.
+func (s *Server) OthersAwait(ctx context.Context) bool { return s.builds.OthersAwait(ctx) }

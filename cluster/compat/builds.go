@@ -57,7 +57,7 @@ type Builds struct {
 	unsaved  bool
 	failures map[string]string // by member, why it could not be asked
 	// tooOld has the members that were last heard with a build older than the previous release. It is not saved, since
-	// they may be upgraded while this node is down.
+	// they may be upgraded while this node is down. The exception is a member that last ran WithoutLeases.
 	tooOld map[string]bool
 	// registered has what each node has listed in its last registration. It is nil for this build. Heartbeats must not
 	// replace it, since they may still be those of the node's earlier process.
@@ -71,6 +71,9 @@ func New(c Config) *Builds {
 	if b.saved, err = b.file.load(); err != nil {
 		// Until the members have answered, this node may refuse a change that they could read.
 		c.Logger.Warn("could not load the list of features that the members support, asking them again", "error", err)
+	}
+	for member, build := range b.ran {
+		b.tooOld[member] = build == WithoutLeases && member != c.Self
 	}
 	return b
 }

@@ -186,6 +186,30 @@ func TestOnlyAVoterOlderThanThePreviousReleaseBlocksChanges(t *testing.T) {
 	}
 }
 
+func TestNodesFromBeforeLeasesAwaitEachOther(t *testing.T) {
+	n, dir := new(fakeCluster), t.TempDir()
+	if n.builds(dir).OthersAwait(t.Context()) {
+		t.Error("a node that has heard nobody is awaited")
+	}
+	if err := buildsIn(dir).save(saved{ran: map[string]uint64{"n1": WithoutLeases, "n2": WithoutLeases}}); err != nil {
+		t.Fatal(err)
+	}
+	b, failover := n.builds(dir), fsm.Command{Activate: &fsm.Activate{Pool: "db", From: "a", To: "b"}}
+	if err := b.CanRead(t.Context(), fsm.New(), failover); err == nil || !b.OthersAwait(t.Context()) {
+		t.Errorf("before n2 is heard: a failover gets %v, awaited: %v", err, b.OthersAwait(t.Context()))
+	}
+	if err := b.CanRead(t.Context(), fsm.New(), fsm.Command{RemoveMember: &fsm.RemoveMember{Name: "n2"}}); err != nil {
+		t.Errorf("its removal: %v", err)
+	}
+	n.live = []Heartbeat{{Name: "n2", Alive: true, Build: OwnBuild()}}
+	if b.OthersAwait(t.Context()) {
+		t.Error("n1 is still awaited after it has heard n2")
+	}
+	if err := b.CanRead(t.Context(), fsm.New(), failover); err != nil {
+		t.Errorf("a failover after n2 was heard: %v", err)
+	}
+}
+
 func TestOnlyANewNodeOlderThanThePreviousReleaseMayNotRegister(t *testing.T) {
 	for _, tt := range []struct {
 		name, node string

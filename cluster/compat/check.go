@@ -62,6 +62,17 @@ func (b *Builds) OpensCredentials(ctx context.Context) bool {
 	})
 }
 
+// OthersAwait reports whether the other voters change nothing until they have heard from this one. That is so if it has last
+// heard all of them run the release WithoutLeases, and has never run another itself, which the caller must know.
+func (b *Builds) OthersAwait(ctx context.Context) bool {
+	b.refresh(ctx)
+	voters := b.cfg.Cluster.Voters()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	upgraded := func(name string) bool { return name != b.cfg.Self && b.ran[name] != WithoutLeases }
+	return slices.Contains(voters, b.cfg.Self) && !slices.ContainsFunc(voters, upgraded)
+}
+
 // Warnings names the members that are older than the previous release, for a node's status.
 func (b *Builds) Warnings() []string {
 	if old := b.tooOldAmong(b.cfg.Members(b.cfg.Cluster.State())); len(old) > 0 {

@@ -16,6 +16,10 @@ import (
 // PreviousRelease is the oldest release that may share a cluster with this build. fsm.Previous is what it can read.
 const PreviousRelease = "01cd5b9a"
 
+// WithoutLeases is the fingerprint of release 9305f0b6, which stored active servers, but had no leases for them. A node that starts
+// alone on its data may serve them (see [Builds.OthersAwait]), so the other nodes change nothing until they have heard from it.
+const WithoutLeases = 5843136055895570961
+
 var (
 	ownBuild      = sync.OnceValue(func() uint64 { return fsm.Understood().Fingerprint() })
 	previousBuild = sync.OnceValue(func() uint64 { return fsm.Previous().Fingerprint() })

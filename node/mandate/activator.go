@@ -35,6 +35,7 @@ type activeCluster interface {
 // activePeers lists the methods of api.Server that the Activator uses.
 type activePeers interface {
 	Current(context.Context) bool
+	OthersAwait(context.Context) bool
 	MemberConfirms(ctx context.Context, name, address string, claim fsm.ActiveClaim) bool
 	AwaitMember(ctx context.Context, name, address string, revision uint64) error
 }
@@ -117,7 +118,7 @@ func (a *Activator) Run(ctx context.Context) error {
 				alone := ledger.Holds(now) && slices.Equal(namesOf(members), []string{a.Self})
 				trusting := unleased
 				confirmed := func(ctx context.Context) bool {
-					return alone || a.poll(ctx, members, claim) || trusting && a.othersRefuse(ctx, members)
+					return alone || a.poll(ctx, members, claim) || trusting && a.Peers.OthersAwait(ctx) && a.othersRefuse(ctx, members)
 				}
 				start(&polling, func(ctx context.Context) func() time.Duration { return renew(ctx, ledger, confirmed) })
 			}
