@@ -25,7 +25,9 @@ import (
 func (s *Server) inTurns(service grpc.ServiceDesc) *grpc.ServiceDesc {
 	service.Methods = slices.Clone(service.Methods)
 	for i, m := range service.Methods {
-		service.Methods[i].Handler = func(server any, ctx context.Context, read func(any) error, admit grpc.UnaryServerInterceptor) (any, error) {
+		service.Methods[i].Handler = func(
+			server any, ctx context.Context, read func(any) error, admit grpc.UnaryServerInterceptor,
+		) (any, error) {
 			ctx, leave, err := s.AwaitTurn(ctx, "/"+service.ServiceName+"/"+m.MethodName)
 			if err != nil {
 				return nil, err
@@ -82,7 +84,8 @@ func (s *Server) admitStream(server any, stream grpc.ServerStream, info *grpc.St
 		return err
 	}
 	defer leave()
-	_, err = s.admit(ctx, nil, &grpc.UnaryServerInfo{Server: server, FullMethod: info.FullMethod}, func(ctx context.Context, _ any) (any, error) {
+	unary := &grpc.UnaryServerInfo{Server: server, FullMethod: info.FullMethod}
+	_, err = s.admit(ctx, nil, unary, func(ctx context.Context, _ any) (any, error) {
 		return nil, handle(server, admitted{stream, ctx, s.Confine})
 	})
 	return err

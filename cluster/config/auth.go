@@ -15,7 +15,8 @@ import (
 )
 
 // Auth requires authentication, and passes the user's name to the server and the access log. Set one of `basic`, `jwt`,
-// `forward` and `certificate`. A route's auth replaces that of the listener and of outer routes. The headers that any auth of a listener sets
+// `forward` and `certificate`. A route's auth replaces that of the listener and of outer routes.
+// The headers that any auth of a listener sets
 // (user_header, forward.headers, forward.server_headers and jwt.claim_headers) are removed from all its requests before
 // routing, except for Authorization, Cookie and the headers that Pharos itself writes.
 type Auth struct {

@@ -42,7 +42,8 @@ type Listener struct {
 	Port     uint16   `json:"port" required:"true" range:"1..65535"`                                   // the port to listen on
 	Protocol Protocol `json:"protocol" required:"true" words:"tcp udp tls http https" role:"protocol"` // the protocol that clients use
 	// Pool is the default pool (default backend), for traffic that matches no route or server name. It is optional if the
-	// listener has routes, server_names or redirect_https, or is shared with an owner. Without it, unmatched requests get 404, and unmatched connections
+	// listener has routes, server_names or redirect_https, or is shared with an owner.
+	// Without it, unmatched requests get 404, and unmatched connections
 	// on tls are closed. On tls, it is also optional if `others` handles TLS connections.
 	Pool        string       `json:"pool" ref:"pools"`
 	ServerNames []ServerName `json:"server_names" for:"tls" max:"10000"` // SNI routing: selects the pool by the server name that the client requests

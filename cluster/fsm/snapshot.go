@@ -20,8 +20,11 @@ import (
 //
 // Every released format stays readable: testdata has a snapshot of each.
 const (
-	snapshotMagic  = "PHAROSST"
-	snapshotFormat = 11 // 1 had no revision, servers and keys; 2 no drill; 3 no revoked operators; 4 no history; 5 no trial, rotation and API tokens; 6 no certificates from ACME CAs, rows of a database and denied clients; 7 no fine patches; 8 no active servers; 9 no record of certificates and no sealed credentials; 10 no inheritance and no merged history
+	snapshotMagic = "PHAROSST"
+	// Format 1 had no revision, servers and keys; 2 no drill; 3 no revoked operators; 4 no history; 5 no trial, rotation and API
+	// tokens; 6 no certificates from ACME CAs, rows of a database and denied clients; 7 no fine patches; 8 no active servers; 9 no
+	// record of certificates and no sealed credentials; 10 no inheritance and no merged history.
+	snapshotFormat = 11
 	previousFormat = 10
 	headerSize     = 8 + 4 + 8
 	maxSnapshot    = 256 << 20 // bytes of JSON; a document of config.MaxDocument gives a few MiB

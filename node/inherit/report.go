@@ -91,7 +91,8 @@ type Gap struct {
 	ID string
 }
 
-// Gaps returns the guards of a valid configuration that can never apply, the routes that open a closed area, and the servers that lose their pool's TLS.
+// Gaps returns the guards of a valid configuration that can never apply, the routes that open a closed area,
+// and the servers that lose their pool's TLS.
 func Gaps(c config.Config) (all []Gap) {
 	for at := range c.Listeners {
 		l := &c.Listeners[at]

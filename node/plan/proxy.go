@@ -69,7 +69,9 @@ func certificateFiles(c config.Config) (all map[string]pairs.Source) {
 	return all
 }
 
-func proxyListener(l config.Listener, heritages []inherit.Heritage, addresses []netip.Addr, line logLine, tracing *config.Tracing) proxy.Listener {
+func proxyListener(
+	l config.Listener, heritages []inherit.Heritage, addresses []netip.Addr, line logLine, tracing *config.Tracing,
+) proxy.Listener {
 	out := proxy.Listener{
 		Name: l.Name, Owner: l.Owner, Protocol: proxy.Protocol(l.Protocol), Pool: l.Pool,
 		Clients: clientLimits(l.ClientLimit), Openings: openings(l.ClientLimit), AcceptProxy: l.AcceptProxy,

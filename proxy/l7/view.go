@@ -203,7 +203,9 @@ func (v *view) Onward() step.Onward {
 	var edits transform.Edits
 	if p := v.x.steps.effects; p != nil {
 		edits = p.requestEdits
-		out.OtherLogin = slices.ContainsFunc(p.checks, func(c route.Check) bool { return c.Kind == route.Login || c.Kind == route.PlatformLogin })
+		out.OtherLogin = slices.ContainsFunc(p.checks, func(c route.Check) bool {
+			return c.Kind == route.Login || c.Kind == route.PlatformLogin
+		})
 		if len(p.target) > 0 {
 			out.Target = p.target
 		}

@@ -111,7 +111,10 @@ func (s *Service) apply(ctx context.Context, request *pharosv1.ApplyRequest, pre
 	if refusal != nil && (request.GetDryRun() || request.Base != nil || status.Code(refusal) != codes.FailedPrecondition) {
 		return nil, refusal
 	}
-	response := &pharosv1.ApplyResponse{Version: min(present.Version, s.Cluster.State().Snapshot.Version), Changes: view.ChangesOf(note.Owner, present.Config, cfg)}
+	response := &pharosv1.ApplyResponse{
+		Version: min(present.Version, s.Cluster.State().Snapshot.Version),
+		Changes: view.ChangesOf(note.Owner, present.Config, cfg),
+	}
 	response.Warnings = advice.ForChange(present.Config.Part(note.Owner), part, s.Peers.NodeNames(state))
 	if request.OfVersion != nil && note.Owner == config.Platform {
 		if owners := history.OwnersSince(state, request.GetOfVersion()); len(owners) > 0 {

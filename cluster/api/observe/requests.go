@@ -45,7 +45,10 @@ func (s *Service) NodePath(_ context.Context, request *pharosv1.ExplainPathReque
 
 // CompareRequests implements pharosv1.ControlServer.
 func (s *Service) CompareRequests(ctx context.Context, request *pharosv1.CompareRequestsRequest) (*pharosv1.CompareRequestsResponse, error) {
-	apply := &pharosv1.ApplyRequest{File: request.GetFile(), Document: request.GetDocument(), OfVersion: request.OfVersion, AllowEmpty: true, Force: true, DryRun: true, Owner: request.GetOwner()}
+	apply := &pharosv1.ApplyRequest{
+		File: request.GetFile(), Document: request.GetDocument(), OfVersion: request.OfVersion, Owner: request.GetOwner(),
+		AllowEmpty: true, Force: true, DryRun: true,
+	}
 	cfg, err := s.preparer.Requested(ctx, apply)
 	if err != nil {
 		return nil, err

@@ -20,10 +20,13 @@ import (
 
 // Compose returns the valid configuration that a state stores after a request. part is the result of Requested or Edited, and
 // state that of StateFor. It returns gRPC statuses as errors.
-func (p *Preparer) Compose(ctx context.Context, state fsm.State, request *pharosv1.ApplyRequest, part config.Config) (config.Config, error) {
+func (p *Preparer) Compose(
+	ctx context.Context, state fsm.State, request *pharosv1.ApplyRequest, part config.Config,
+) (config.Config, error) {
 	stored, ok := p.storedForm(state, request.GetOwner(), part)
 	if !ok {
-		return state.Snapshot.Config, status.Errorf(codes.FailedPrecondition, "%v: another change of the routes came first; try again", fsm.ErrConflict)
+		return state.Snapshot.Config, status.Errorf(codes.FailedPrecondition,
+			"%v: another change of the routes came first; try again", fsm.ErrConflict)
 	}
 	return p.ComposeStored(ctx, state, request, stored)
 }

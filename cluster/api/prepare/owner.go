@@ -36,7 +36,9 @@ func checkNotKubernetes(cfg config.Config, owner string) error {
 }
 
 // ComposeStored is like Compose, for a part in the form in which the state stores it.
-func (p *Preparer) ComposeStored(ctx context.Context, state fsm.State, request *pharosv1.ApplyRequest, part config.Config) (config.Config, error) {
+func (p *Preparer) ComposeStored(
+	ctx context.Context, state fsm.State, request *pharosv1.ApplyRequest, part config.Config,
+) (config.Config, error) {
 	present, owner := state.Snapshot.Config, request.GetOwner()
 	if err := CheckOwner(present, owner); err != nil {
 		return present, err

@@ -33,7 +33,8 @@ func (c Credential) Confidential() bool {
 	case c.kind == namedRegex:
 		named := Suggests(c.name) || strings.Contains(literal, "=") && passwordSetting().MatchString(literal)
 		return slices.ContainsFunc(words, isToken) || named && longLiteral().MatchString(regexClass().ReplaceAllString(literal, " "))
-	case Suggests(c.name), isAuthScheme(words[0]), slices.ContainsFunc(words, isToken), strings.Contains(literal, "@") && urlPassword().MatchString(literal):
+	case Suggests(c.name), isAuthScheme(words[0]), slices.ContainsFunc(words, isToken),
+		strings.Contains(literal, "@") && urlPassword().MatchString(literal):
 		return true
 	case c.kind == namedValue:
 		return strings.Contains(literal, "=") && passwordSetting().MatchString(literal)

@@ -50,7 +50,8 @@ func (t *Table) Reach(r Request, d Decision, path []byte) Decision {
 		return d
 	}
 	i := t.inquire(t.host(r.Host()), r, d)
-	if other := t.find(i.host, path, r); other == d.Rule || other != None && d.Rule != None && !new(comparer).inside(&t.rules[d.Rule], new(widened(t.rules[other]))) {
+	if other := t.find(i.host, path, r); other == d.Rule ||
+		other != None && d.Rule != None && !new(comparer).inside(&t.rules[d.Rule], new(widened(t.rules[other]))) {
 		i.reading(path, other)
 	}
 	return i.decision()

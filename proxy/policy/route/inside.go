@@ -56,7 +56,9 @@ func (c *comparer) inside(inner, outer *Rule) bool {
 	return c.hostsInside(inner, outer) && c.pathInside(inner, outer) &&
 		alternativesInside(inner.Methods, outer.Methods, func(in, out string) bool { return in == out }) &&
 		alternativesInside(inner.Sources, outer.Sources, func(in, out netip.Prefix) bool { return out.Bits() <= in.Bits() && out.Contains(in.Addr()) }) &&
-		conditionsImply(inner.Headers, outer.Headers, func(in, out Field) bool { return strings.EqualFold(in.Name, out.Name) && c.implies(in, out) }) &&
+		conditionsImply(inner.Headers, outer.Headers, func(in, out Field) bool {
+			return strings.EqualFold(in.Name, out.Name) && c.implies(in, out)
+		}) &&
 		conditionsImply(inner.Cookies, outer.Cookies, func(in, out Field) bool { return in.Name == out.Name && c.implies(in, out) }) &&
 		conditionsImply(inner.Query, outer.Query, func(in, out Field) bool { return in.Name == out.Name && c.implies(in, out) }) &&
 		conditionsImply(inner.Raw, outer.Raw, func(in, out Raw) bool { return in == out }) &&

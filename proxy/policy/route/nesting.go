@@ -112,7 +112,8 @@ func (n *Nesting) candidates(inner int) []int {
 	for _, host := range r.Hosts {
 		hosts = append(hosts, n.index.host([]byte(strings.ToLower(host))))
 	}
-	paths := [][]byte{path, appendLower(nil, path), bytes.TrimSuffix(path, []byte("/")), bytes.TrimSuffix(appendLower(nil, path), []byte("/"))}
+	lower := appendLower(nil, path)
+	paths := [][]byte{path, lower, bytes.TrimSuffix(path, []byte("/")), bytes.TrimSuffix(lower, []byte("/"))}
 	for _, h := range hosts {
 		for _, path := range slices.CompactFunc(slices.Clone(paths), bytes.Equal) {
 			n.index.eachCandidate(h, path, nil, false, func(e entry, _ rank) { found[int(e.rule)] = true })

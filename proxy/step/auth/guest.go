@@ -91,6 +91,11 @@ func variablesIn(texts map[string]string, kind variable.Name) (names []string) {
 	return names
 }
 
+// readsFields reports whether some texts read a header or a cookie.
+func readsFields(texts map[string]string) bool {
+	return len(variablesIn(texts, variable.Header))+len(variablesIn(texts, variable.Cookie)) > 0
+}
+
 // Secrets hides the platform's credentials from the later steps of a guest's route, and from its servers. Browsers also
 // send passwords and cookies to the paths that need none, so it works whether or not a login has seen the request.
 type Secrets struct {
@@ -168,13 +173,13 @@ func (s *Secrets) Trusts(a *config.Auth) bool {
 	}
 	f := a.Forward
 	for _, texts := range []map[string]string{f.ServerHeaders, {"": f.SignIn}} {
-		if len(variablesIn(texts, variable.Header))+len(variablesIn(texts, variable.Cookie)) > 0 {
+		if readsFields(texts) {
 			return false
 		}
 	}
 	for name := range f.RequestHeaders { // The server might repeat any other header in its response.
 		one := map[string]string{name: f.RequestHeaders[name]}
-		if !hasHeader([]string{"Cookie", "Authorization"}, name) && len(variablesIn(one, variable.Header))+len(variablesIn(one, variable.Cookie)) > 0 {
+		if !hasHeader([]string{"Cookie", "Authorization"}, name) && readsFields(one) {
 			return false
 		}
 	}

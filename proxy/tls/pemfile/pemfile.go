@@ -81,8 +81,10 @@ func unreadable(text []byte) error {
 		return errors.New("has binary data beside its PEM blocks, such as DER or UTF-16: convert that part with openssl x509, or remove it")
 	}
 	for i, block := range read.Blocks {
-		if block.Type != "CERTIFICATE" && !slices.ContainsFunc(usualBlocks, func(end string) bool { return strings.HasSuffix(block.Type, end) }) {
-			return fmt.Errorf("has block %d of type %q, which would be left out: convert it to a CERTIFICATE with openssl, or remove it", i+1, block.Type)
+		usual := slices.ContainsFunc(usualBlocks, func(end string) bool { return strings.HasSuffix(block.Type, end) })
+		if block.Type != "CERTIFICATE" && !usual {
+			return fmt.Errorf("has block %d of type %q, which would be left out: convert it to a CERTIFICATE with openssl, or remove it",
+				i+1, block.Type)
 		}
 	}
 	return nil

@@ -315,7 +315,8 @@ func (r *runner) tell() {
 	before := r.state
 	r.mu.Unlock()
 	if before.on && slices.EqualFunc(before.reach, next.reach, func(a, b reach) bool {
-		return a.works == b.works && a.decided == b.decided && a.why == b.why && a.fellSilent() == b.fellSilent() && a.missed() == b.missed()
+		return a.works == b.works && a.decided == b.decided && a.why == b.why &&
+			a.fellSilent() == b.fellSilent() && a.missed() == b.missed()
 	}) && slices.Equal(before.table.Nodes, next.table.Nodes) && slices.Equal(before.table.Interfaces, next.table.Interfaces) {
 		return
 	}

@@ -127,6 +127,7 @@ func noteVersion(cmd *cobra.Command, file string, document []byte, version uint6
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil {
-		fmt.Fprintf(cmd.ErrOrStderr(), "pharos: warning: %s still says version %d; make that %d before you change it again: %v\n", file, base.Version, version, err)
+		fmt.Fprintf(cmd.ErrOrStderr(), "pharos: warning: %s still says version %d; make that %d before you change it again: %v\n",
+			file, base.Version, version, err)
 	}
 }
