@@ -11,6 +11,7 @@ import (
 	"github.com/pharos-lb/pharos/node/acme"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/step"
+	"github.com/pharos-lb/pharos/proxy/step/pipeline"
 	"github.com/pharos-lb/pharos/proxy/tls"
 )
 
@@ -99,7 +100,7 @@ func AddChallenges(pc *proxy.Config, c config.Config, have map[string]fsm.ACMECe
 		}
 		extra := config.Listener{Name: "acme!" + vip, VIP: vip, Port: httpPort, Protocol: config.ProtocolHTTP} // no name in a document has a !
 		extra = config.Config{Listeners: []config.Listener{extra}}.Effective().Listeners[0]
-		own := proxyListener(extra, nil, c.VIPs[at].Addresses, lineOf(c.AccessLog), nil)
+		own := proxyListener(extra, nil, c.VIPs[at].Addresses, lineOf(c.AccessLog), pipeline.Cluster{})
 		own.Challenged, own.Unrouted = true, []step.Step{&step.Respond{Status: 404}}
 		pc.Listeners = append(slices.Clip(pc.Listeners), own)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/node/memo"
 	"github.com/pharos-lb/pharos/proxy"
+	"github.com/pharos-lb/pharos/proxy/step/auth"
 )
 
 // Translation remembers what a state was translated into for the proxy. The next state usually
@@ -16,6 +17,8 @@ import (
 type Translation struct {
 	of   *fsm.Desired // nil: nothing was translated yet
 	into proxy.Config
+
+	sessions auth.Sessions // These concern the owners' routes in all listeners.
 }
 
 // Follow does the same as translate.
@@ -28,8 +31,12 @@ func (t *Translation) Follow(d fsm.Desired, s Secrets) (proxy.Config, error) {
 	certificates := memo.Places(was.Certificates, is.Certificates, func(c *config.Certificate) string { return c.Name }, sameIssued(old, d))
 	operated := sameOperation(old.Servers, d.Servers)
 	pools := memo.Places(was.Pools, is.Pools, func(p *config.Pool) string { return p.Name }, operated)
+	sessions, err := sessionsOf(is, s)
+	if err != nil {
+		return proxy.Config{}, err
+	}
 	sameSettings := reflect.DeepEqual(was.AccessLog, is.AccessLog) && reflect.DeepEqual(was.Tracing, is.Tracing) &&
-		(old.Inheritance == nil) == (d.Inheritance == nil)
+		(old.Inheritance == nil) == (d.Inheritance == nil) && reflect.DeepEqual(t.sessions, sessions)
 	moved := map[string]bool{} // These VIPs may have other addresses.
 	for _, v := range memo.Missing(is.VIPs, memo.Places(was.VIPs, is.VIPs, func(v *config.VIP) string { return v.Name }, nil)) {
 		moved[v.Name] = true
@@ -41,7 +48,7 @@ func (t *Translation) Follow(d fsm.Desired, s Secrets) (proxy.Config, error) {
 	part.Snapshot.Config.Certificates = memo.Missing(is.Certificates, certificates)
 	part.Snapshot.Config.Listeners = memo.Missing(is.Listeners, listeners)
 	part.Snapshot.Config.Pools = memo.Missing(is.Pools, pools)
-	pc, err := Translate(part, s)
+	pc, err := translatePart(part, sessions, s)
 	if err != nil {
 		return proxy.Config{}, err
 	}
@@ -50,6 +57,7 @@ func (t *Translation) Follow(d fsm.Desired, s Secrets) (proxy.Config, error) {
 	pc.Pools = memo.Merged(t.into.Pools, pc.Pools, pools)
 	pc.CertificateFiles = certificateFiles(is)
 	t.of, t.into = &d, pc
+	t.sessions = sessions
 	return pc, nil
 }
 

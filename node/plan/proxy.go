@@ -15,6 +15,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/limit/sources"
 	"github.com/pharos-lb/pharos/proxy/policy/shed"
 	"github.com/pharos-lb/pharos/proxy/step"
+	"github.com/pharos-lb/pharos/proxy/step/auth"
 	"github.com/pharos-lb/pharos/proxy/step/pipeline"
 	"github.com/pharos-lb/pharos/proxy/tls"
 	"github.com/pharos-lb/pharos/proxy/tls/pairs"
@@ -24,7 +25,10 @@ import (
 
 // ProxyConfig returns the proxy's part of a configuration. The private keys in it must be in
 // clear text.
-func ProxyConfig(c config.Config) proxy.Config {
+func ProxyConfig(c config.Config) proxy.Config { return proxyConfig(c, auth.SessionsOf(c.Listeners)) }
+
+// proxyConfig is like ProxyConfig, for a part of a configuration whose logins have these sessions.
+func proxyConfig(c config.Config, sessions auth.Sessions) proxy.Config {
 	written := c.Pools
 	c, heritages := withHeritage(c)
 	addresses := make(map[string][]netip.Addr, len(c.VIPs))
@@ -42,9 +46,9 @@ func ProxyConfig(c config.Config) proxy.Config {
 		out.Certificates = append(out.Certificates, one)
 	}
 	out.CertificateFiles = certificateFiles(c)
-	line := lineOf(c.AccessLog)
+	line, cluster := lineOf(c.AccessLog), pipeline.Cluster{Tracing: c.Tracing, Sessions: sessions}
 	for i, l := range c.Listeners {
-		out.Listeners = append(out.Listeners, proxyListener(l, heritages[i], addresses[l.VIP], line, c.Tracing))
+		out.Listeners = append(out.Listeners, proxyListener(l, heritages[i], addresses[l.VIP], line, cluster))
 	}
 	for i, p := range c.Pools {
 		if len(p.Services) > 0 && written[i].SlowStart == nil { // In a rolling update, the last old pod would get nearly all traffic.
@@ -70,7 +74,7 @@ func certificateFiles(c config.Config) (all map[string]pairs.Source) {
 }
 
 func proxyListener(
-	l config.Listener, heritages []inherit.Heritage, addresses []netip.Addr, line logLine, tracing *config.Tracing,
+	l config.Listener, heritages []inherit.Heritage, addresses []netip.Addr, line logLine, cluster pipeline.Cluster,
 ) proxy.Listener {
 	out := proxy.Listener{
 		Name: l.Name, Owner: l.Owner, Protocol: proxy.Protocol(l.Protocol), Pool: l.Pool,
@@ -85,7 +89,7 @@ func proxyListener(
 		out.Addresses = append(out.Addresses, netip.AddrPortFrom(a, l.Port))
 	}
 	if l.Protocol.HTTP() {
-		steps := pipeline.New(&l, tracing)
+		steps := pipeline.New(&l, cluster)
 		out.HTTP, out.Steps, out.Unrouted = httpOptions(l), steps.Steps, steps.Unrouted
 		out.HTTP3 = l.HTTP3
 		out.HTTP.Pages, out.HTTP.Identity = steps.Pages, steps.Identity

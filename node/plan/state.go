@@ -10,6 +10,7 @@ import (
 	"github.com/pharos-lb/pharos/node/sharedkeys"
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/policy/health"
+	"github.com/pharos-lb/pharos/proxy/step/auth"
 )
 
 // Secrets opens the sealed secrets in the cluster's state. It is implemented by
@@ -27,6 +28,37 @@ type Secrets interface {
 // the shared keys. If this node cannot open a key, translate returns an error, since nothing
 // may be served without it.
 func Translate(d fsm.Desired, s Secrets) (proxy.Config, error) {
+	sessions, err := sessionsOf(d.Snapshot.Config, s)
+	if err != nil {
+		return proxy.Config{}, err
+	}
+	return translatePart(d, sessions, s)
+}
+
+// sessionsOf describes the cookies of the platform's logins. It decrypts only these logins.
+func sessionsOf(c config.Config, s Secrets) (auth.Sessions, error) {
+	var logins config.Config
+	for i := range c.Listeners {
+		l := &c.Listeners[i]
+		var routes []config.Route
+		for j := range l.Routes {
+			if r := &l.Routes[j]; r.Owner == "" && r.Auth.On() {
+				routes = append(routes, config.Route{Name: r.Name, Auth: r.Auth})
+			}
+		}
+		if l.Owner == "" && (l.Auth.On() || routes != nil) {
+			logins.Listeners = append(logins.Listeners, config.Listener{Name: l.Name, Auth: l.Auth, Routes: routes})
+		}
+	}
+	opened, err := s.OpenConfig(logins)
+	if err != nil {
+		return auth.Sessions{}, fmt.Errorf("decrypt the secrets: %w", err)
+	}
+	return auth.SessionsOf(opened.Listeners), nil
+}
+
+// translatePart is like Translate, for some objects of a configuration whose logins have these sessions.
+func translatePart(d fsm.Desired, sessions auth.Sessions, s Secrets) (proxy.Config, error) {
 	opened, err := s.OpenConfig(written(d))
 	if err != nil {
 		return proxy.Config{}, fmt.Errorf("decrypt the secrets: %w", err)
@@ -34,7 +66,7 @@ func Translate(d fsm.Desired, s Secrets) (proxy.Config, error) {
 	if opened, err = withOrdered(opened, d.ACME, s); err != nil {
 		return proxy.Config{}, err
 	}
-	pc := WithOperator(ProxyConfig(opened), d.Servers)
+	pc := WithOperator(proxyConfig(opened, sessions), d.Servers)
 	if pc.TicketKeys, err = sharedkeys.Tickets(d, s); err != nil {
 		return proxy.Config{}, err
 	}

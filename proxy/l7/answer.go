@@ -266,8 +266,8 @@ func (a *answer) fieldsOut(res *http1.Response) []http1.Field {
 			out = append(http1.Without(out, f.Name), f)
 		}
 	}
-	if x.rule != nil && x.rule.Withholder != nil {
-		out = x.frontend.Secrets.AppendReceipts(out, kept)
+	if x.steps.effects != nil && x.steps.effects.receipts != nil {
+		out = x.steps.effects.receipts.AppendReceipts(out, kept)
 	}
 	out = transform.AppendPrivate(out, kept)
 	w.fields = out

@@ -14,9 +14,10 @@ import (
 
 // effects records the changes and callbacks that the steps of one request have asked for.
 type effects struct {
-	checks   []route.Check // The request passes these checks of other routes too.
-	sent     []byte        // the client's target; nil: the request still has it
-	withheld []http1.Field // the client's fields; nil: the request still has them all
+	checks   []route.Check   // The request passes these checks of other routes too.
+	sent     []byte          // the client's target; nil: the request still has it
+	withheld []http1.Field   // the client's fields; nil: the request still has them all
+	receipts step.Withholder // It adds its receipts to the response; nil: none.
 
 	target        []byte // the request target for the server; empty: the client's
 	host          string

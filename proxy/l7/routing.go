@@ -164,13 +164,13 @@ func sendClientAway(down downstream) {
 
 // withhold takes the fields out of the request in view that earlier steps have removed, or that a step hides.
 func (pl *pipeline) withhold(by step.Withholder) {
-	req, p := pl.x.w.view.req, pl.effects
+	req, p := pl.x.w.view.req, pl.wants()
+	p.receipts = by
 	kept := req.Fields[:0]
 	for _, f := range req.Fields {
 		value, shown := by.Shown(f)
-		shown = shown && (p == nil || !p.requestEdits.Drops(f.Name))
-		if (!shown || len(value) != len(f.Value)) && (p == nil || p.withheld == nil) {
-			p = pl.wants()
+		shown = shown && !p.requestEdits.Drops(f.Name)
+		if (!shown || len(value) != len(f.Value)) && p.withheld == nil {
 			p.withheld = req.Clone().Fields // No field has moved yet.
 		}
 		if f.Value = value; shown {

@@ -29,6 +29,7 @@ func ForChange(present, c config.Config, members []string) []string {
 	if len(strangers) > 0 {
 		all = append(all, fmt.Sprintf("the settings for %s have no effect, because the members of the cluster are %s: correct the names in nodes, or join those nodes", some(strangers), some(members)))
 	}
+	all = append(all, unnamedSessions(c)...)
 	for path := range PlainKeys(c) {
 		all = append(all, path+" "+plainKeysProblem)
 	}

@@ -72,10 +72,9 @@ func (q *question) tokenHeaders(configured map[string]string) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return name == "cookie" || !credential.Suggests(name) })
 }
 
-// readsAnyCookie reports whether the authentication server gets the client's cookies, and the configuration names none of them.
-func (q *question) readsAnyCookie(configured map[string]string) bool {
-	getsAll := q.passes([]byte("cookie")) || slices.Contains(variablesIn(configured, variable.Header), "cookie")
-	return getsAll && len(variablesIn(configured, variable.Cookie)) == 0
+// gets reports whether the authentication server gets a whole header of the client, whose name is in lower case.
+func (q *question) gets(name string, configured map[string]string) bool {
+	return q.passes([]byte(name)) || slices.Contains(variablesIn(configured, variable.Header), name)
 }
 
 // variablesIn returns the names of the headers or cookies that some texts read.
@@ -99,35 +98,27 @@ func readsFields(texts map[string]string) bool {
 // Secrets hides the platform's credentials from the later steps of a guest's route, and from its servers. Browsers also
 // send passwords and cookies to the paths that need none, so it works whether or not a login has seen the request.
 type Secrets struct {
-	cookies []string
-	users   map[string]bool
-	tokens  []string // A login removes these headers from the requests that it sees.
-	servers []string // the URLs of the platform's authentication servers
-
-	unnamedCookie bool // One of the servers gets all cookies, so any of them may be its session.
+	Sessions
+	users    map[string]bool
+	anyBasic bool     // An authentication server may accept basic logins, of users that only it knows.
+	tokens   []string // A login removes these headers from the requests that it sees.
 }
 
-// NewSecrets returns the step for the logins of the platform in a listener, or nil if there are none.
-func NewSecrets(l *config.Listener) *Secrets {
-	s, seen := &Secrets{users: map[string]bool{}}, map[*config.Auth]bool{}
+// NewSecrets returns the step for the owners' routes in a listener, or nil if the platform has no login that concerns them.
+func NewSecrets(l *config.Listener, sessions Sessions) *Secrets {
+	s, seen := &Secrets{Sessions: sessions, users: map[string]bool{}}, map[*config.Auth]bool{}
 	add := func(a *config.Auth, onGuestHosts bool) {
-		if !a.On() || seen[a] {
+		if !a.On() || seen[a] || !onGuestHosts || l.Owner != "" {
 			return
 		}
 		switch seen[a] = true; {
-		case a.JWT != nil && a.JWT.Cookie != "":
-			s.cookies = append(s.cookies, a.JWT.Cookie)
-		case a.JWT != nil && onGuestHosts:
+		case a.JWT != nil && a.JWT.Cookie == "":
 			s.tokens = append(s.tokens, "authorization")
 		case a.Forward != nil:
-			s.cookies = append(s.cookies, variablesIn(a.Forward.RequestHeaders, variable.Cookie)...)
-			s.servers = append(s.servers, a.Forward.URL)
 			q := newQuestion(*a.Forward)
-			s.unnamedCookie = s.unnamedCookie || q.readsAnyCookie(a.Forward.RequestHeaders)
-			if onGuestHosts {
-				s.tokens = append(s.tokens, q.tokenHeaders(a.Forward.RequestHeaders)...)
-			}
-		case a.Basic != nil && onGuestHosts:
+			s.tokens = append(s.tokens, q.tokenHeaders(a.Forward.RequestHeaders)...)
+			s.anyBasic = s.anyBasic || q.gets("authorization", a.Forward.RequestHeaders)
+		case a.Basic != nil:
 			for _, line := range a.Basic.Users {
 				name, _, _ := strings.Cut(line, ":")
 				s.users[name] = true
@@ -157,10 +148,9 @@ func NewSecrets(l *config.Listener) *Secrets {
 			add(r.Auth, len(r.Hosts) == 0 || slices.ContainsFunc(r.Hosts, shared))
 		}
 	}
-	if len(seen) == 0 {
+	if len(seen)+len(s.cookies)+len(s.servers) == 0 {
 		return nil
 	}
-	s.cookies = slices.Compact(slices.Sorted(slices.Values(s.cookies)))
 	s.tokens = slices.Compact(slices.Sorted(slices.Values(s.tokens)))
 	return s
 }
@@ -207,14 +197,14 @@ var hiddenBearer = []byte("Bearer -")
 func (s *Secrets) Shown(f http1.Field) (value []byte, shown bool) {
 	if http1.EqualFold(f.Name, "authorization") {
 		name, _, ok := read(f.Value)
-		return f.Value, !ok || !s.users[name]
+		return f.Value, !ok || !s.anyBasic && !s.users[name]
 	}
 	mentioned := func(name string) bool { return bytes.Contains(f.Value, []byte(name)) }
 	if f.Kind != http1.Cookie || !s.unnamedCookie && !slices.ContainsFunc(s.cookies, mentioned) {
 		return f.Value, true
 	}
 	pairs := slices.DeleteFunc(bytes.Split(f.Value, []byte(";")), func(pair []byte) bool {
-		return slices.Contains(s.cookies, string(parseCookie(pair).name))
+		return slices.ContainsFunc(s.cookies, parseCookie(pair).isPartOf)
 	})
 	if s.unnamedCookie {
 		pairs = withReceipts(pairs)

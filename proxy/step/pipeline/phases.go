@@ -32,9 +32,9 @@ func (r *route) steps() (all []step.Step) {
 	phases := []phase{
 		{r.shared.tracing != nil, r.tracing}, // first, so that the spans cover all other steps
 		{r.guest(), func() step.Step { return r.shared.loginForGuests(r.shared.listener.Auth) }},
-		{r.guest() && !r.shared.secrets().Trusts(r.Auth), r.secrets},
+		{r.Owner != "" && !r.shared.secrets().Trusts(r.Auth), r.secrets},
 		{r.index >= 0 || r.forwards(), r.auth}, // Without a route and a pool, a request gets a redirect to HTTPS, or 404.
-		{r.guest() && r.shared.secrets().Trusts(r.Auth), r.secrets},
+		{r.Owner != "" && r.shared.secrets().Trusts(r.Auth), r.secrets},
 		{len(r.LogFields) > 0, func() step.Step { return step.NewLogFields(r.Route) }},
 		{r.guest() && r.WAF != nil && r.Serves(), func() step.Step { return r.shared.waf }},
 		{r.Serves(), r.waf}, // after auth and limits, which are cheaper

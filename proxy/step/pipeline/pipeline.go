@@ -26,9 +26,15 @@ type Listener struct {
 	ForGuests map[int]step.Step
 }
 
-// New makes the steps of an HTTP listener. l must be valid and have all defaults. tracing may be nil.
-func New(l *config.Listener, tracing *config.Tracing) Listener {
-	s := newShared(l, tracing)
+// Cluster has what the steps need from outside their listener.
+type Cluster struct {
+	Tracing  *config.Tracing // nil: off
+	Sessions auth.Sessions
+}
+
+// New makes the steps of an HTTP listener. l must be valid and have all defaults.
+func New(l *config.Listener, cluster Cluster) Listener {
+	s := newShared(l, cluster)
 	out := Listener{Pages: step.NewPages(l.ErrorPages), Identity: auth.AppendIdentity(nil, l.Auth), Routes: make([][]step.Step, len(l.Routes))}
 	out.Unrouted = (&route{Route: unrouted(l), shared: s, index: -1}).steps()
 	hasGuests := false
@@ -108,12 +114,12 @@ type shared struct {
 	failurePages []*step.FailurePages
 }
 
-func newShared(l *config.Listener, tracing *config.Tracing) *shared {
-	s := &shared{listener: l, tracing: tracing, waf: newWAF(l.WAF, "waf"), compress: newCompress(l.Compress)}
+func newShared(l *config.Listener, cluster Cluster) *shared {
+	s := &shared{listener: l, tracing: cluster.Tracing, waf: newWAF(l.WAF, "waf"), compress: newCompress(l.Compress)}
 	s.logins = map[*config.Auth]step.Step{}
 	s.guestLogins = map[*config.Auth]step.Step{}
 	s.firewalls = map[*config.WAF]step.Step{}
-	s.secrets = sync.OnceValue(func() *auth.Secrets { return auth.NewSecrets(l) })
+	s.secrets = sync.OnceValue(func() *auth.Secrets { return auth.NewSecrets(l, cluster.Sessions) })
 	s.invalidators = map[string]step.Step{}
 	for i := range l.Routes {
 		if r := &l.Routes[i]; r.Cache != nil && s.invalidators[r.Owner] == nil {

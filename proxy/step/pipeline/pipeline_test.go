@@ -24,7 +24,7 @@ func listenerOf(t *testing.T, keys string) Listener {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return New(&c.Effective().Listeners[0], c.Effective().Tracing)
+	return New(&c.Effective().Listeners[0], Cluster{Tracing: c.Effective().Tracing})
 }
 
 func typesOf(steps []step.Step) string {

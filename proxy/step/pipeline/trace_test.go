@@ -58,7 +58,7 @@ func TestWhatARouteSaysOfTracesCounts(t *testing.T) {
 		var all []Listener
 		c = c.Effective()
 		for i := range c.Listeners {
-			all = append(all, New(&c.Listeners[i], c.Tracing))
+			all = append(all, New(&c.Listeners[i], Cluster{Tracing: c.Tracing}))
 			got = append(got, shares(all[i]))
 		}
 		if diff := cmp.Diff(want, got); diff != "" {

@@ -21,7 +21,7 @@ func Steps(keys string) []step.Step {
 	if err != nil {
 		panic(err)
 	}
-	return pipeline.New(&c.Effective().Listeners[0], nil).Routes[0]
+	return pipeline.New(&c.Effective().Listeners[0], pipeline.Cluster{}).Routes[0]
 }
 
 // Step is like [Steps], for keys that make exactly one step.

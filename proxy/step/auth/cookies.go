@@ -6,8 +6,48 @@ import (
 	"encoding/base64"
 	"slices"
 
+	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/config/variable"
 	"github.com/pharos-lb/pharos/proxy/wire/http1"
 )
+
+// Sessions describes the cookies of the platform's logins in all listeners. Browsers send a cookie to every port of a host, and
+// often to a whole domain.
+type Sessions struct {
+	cookies       []string
+	servers       []string // the URLs of the platform's authentication servers
+	unnamedCookie bool     // One of the servers gets all cookies, so any of them may be its session.
+}
+
+// SessionsOf returns the Sessions of the platform's logins.
+func SessionsOf(listeners []config.Listener) (s Sessions) {
+	seen := map[*config.Auth]bool{}
+	add := func(a *config.Auth, owner string) {
+		if owner != "" || !a.On() || seen[a] {
+			return
+		}
+		seen[a] = true
+		if a.JWT != nil && a.JWT.Cookie != "" {
+			s.cookies = append(s.cookies, a.JWT.Cookie)
+		}
+		if f := a.Forward; f != nil {
+			q := newQuestion(*f)
+			s.cookies = append(s.cookies, variablesIn(f.RequestHeaders, variable.Cookie)...)
+			s.servers = append(s.servers, f.URL)
+			s.unnamedCookie = s.unnamedCookie || q.gets("cookie", f.RequestHeaders)
+		}
+	}
+	for i := range listeners {
+		l := &listeners[i]
+		add(l.Auth, l.Owner)
+		for j := range l.Routes {
+			add(l.Routes[j].Auth, l.Routes[j].Owner)
+		}
+	}
+	s.cookies = slices.Compact(slices.Sorted(slices.Values(s.cookies)))
+	s.servers = slices.Compact(slices.Sorted(slices.Values(s.servers)))
+	return s
+}
 
 // An authentication server does not say which cookie is its session. Unless the configuration names it, a guest therefore gets
 // only the cookies that it knows anyway, since it has set them. Each of these comes with a receipt: a second cookie with the same
@@ -29,6 +69,13 @@ func parseCookie(pair []byte) cookie {
 		name, value = nil, name
 	}
 	return cookie{bytes.Trim(name, " \t"), bytes.Trim(value, " \t")}
+}
+
+// isPartOf reports whether the cookie has a name, or is a numbered piece of that long cookie, such as NAME_0, NAME.1 or NAMEC2.
+func (c cookie) isPartOf(name string) bool {
+	rest, found := bytes.CutPrefix(c.name, []byte(name))
+	separator := bytes.TrimRight(rest, "0123456789")
+	return found && (len(separator) == 0 || len(separator) == 1 && len(rest) > 1)
 }
 
 func (c cookie) isReceipt() bool { return bytes.HasSuffix(c.name, []byte(receiptSuffix)) }
@@ -66,10 +113,14 @@ func (s *Secrets) AppendReceipts(fields, foreign []http1.Field) []http1.Field {
 		}
 		pair, _, _ := bytes.Cut(f.Value, []byte(";"))
 		c := parseCookie(pair)
-		if c.needsReceipt() && !slices.ContainsFunc(foreign, func(other http1.Field) bool { return bytes.Equal(other.Value, f.Value) }) {
-			f.Value = slices.Concat(c.name, []byte(receiptSuffix+"="+c.hash()), f.Value[len(pair):])
-			fields = append(fields, f)
+		if c.isReceipt() || slices.ContainsFunc(foreign, func(other http1.Field) bool { return bytes.Equal(other.Value, f.Value) }) {
+			continue
 		}
+		f.Value = slices.Concat(c.name, []byte(receiptSuffix+"="+c.hash()), f.Value[len(pair):])
+		if !c.needsReceipt() { // It may delete or replace a cookie that has one. The last Max-Age counts (RFC 6265 section 5.3).
+			f.Value = append(f.Value, "; Max-Age=0"...)
+		}
+		fields = append(fields, f)
 	}
 	return fields
 }
