@@ -38,9 +38,9 @@ type ARP struct {
 
 // ARPNode overrides the ARP settings for one node.
 type ARPNode struct {
-	Name      string `json:"name" required:"true" format:"name"` // the node's name
-	Interface string `json:"interface" format:"interface"`       // the network interface on this node; default: arp.interface
-	Priority  int    `json:"priority" range:"1..254"`            // the priority of this node; default: arp.priority
+	Name      string `json:"name" required:"true" format:"name" notation:"node"` // the node's name
+	Interface string `json:"interface" format:"interface"`                       // the network interface on this node; default: arp.interface
+	Priority  int    `json:"priority" range:"1..254"`                            // the priority of this node; default: arp.priority
 }
 
 // On returns the interface and the priority that apply on one node. iface is empty for the

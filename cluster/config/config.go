@@ -30,7 +30,7 @@ type Config struct {
 	Kubernetes []Kubernetes `json:"kubernetes" empty:"ok" max:"100"`
 	// Steering forwards packets to the node that owns their connection when a router sends them to a different node, as
 	// after an ECMP rehash. Default: on.
-	Steering *Steering `json:"steering" null:"write {} for the defaults, or remove it, which means the same"`
+	Steering *Steering `json:"steering" null:"write {} for the defaults, or remove it, which means the same" switch:"enabled"`
 	// History sets how many earlier versions of the configuration the cluster keeps for rollbacks. Default: the defaults of
 	// its keys.
 	History *History `json:"history" null:"write {} for the defaults, or remove it, which means the same"`

@@ -15,12 +15,12 @@ import (
 type HealthCheck struct {
 	HTTP     string         `json:"http" format:"path"`         // an HTTP check of this path, which may have a query; it uses the pool's HTTP version, or HTTP/1.1 if `port` or `address` is set
 	GRPC     *string        `json:"grpc" format:"grpc_service"` // a gRPC health check (grpc.health.v1) of this service; "" checks the server as a whole
-	Postgres *PostgresCheck `json:"postgres"`                   // a PostgreSQL check, which can require a primary or a replica
-	MySQL    *MySQLCheck    `json:"mysql"`                      // a MySQL or MariaDB check, which can require a primary or a replica
-	Redis    *RedisCheck    `json:"redis"`                      // a Redis check, which can require a master or a replica
-	SMTP     *SMTPCheck     `json:"smtp"`                       // an SMTP check, with EHLO
-	LDAP     *LDAPCheck     `json:"ldap"`                       // an LDAP check, with an anonymous bind
-	DNS      *DNSCheck      `json:"dns"`                        // a DNS query over UDP
+	Postgres *PostgresCheck `json:"postgres" switch:"absent"`   // a PostgreSQL check, which can require a primary or a replica
+	MySQL    *MySQLCheck    `json:"mysql" switch:"absent"`      // a MySQL or MariaDB check, which can require a primary or a replica
+	Redis    *RedisCheck    `json:"redis" switch:"absent"`      // a Redis check, which can require a master or a replica
+	SMTP     *SMTPCheck     `json:"smtp" switch:"absent"`       // an SMTP check, with EHLO
+	LDAP     *LDAPCheck     `json:"ldap" switch:"absent"`       // an LDAP check, with an anonymous bind
+	DNS      *DNSCheck      `json:"dns" switch:"absent"`        // a DNS query over UDP
 	Dialogue []CheckLine    `json:"dialogue" max:"50"`          // a send/expect script over TCP, like tcp-check in HAProxy
 
 	// Command is an external check: a program on the node, with its arguments. It must be in the check_commands directory of
@@ -59,7 +59,7 @@ type HealthCheck struct {
 	Port    uint16     `json:"port" range:"1..65535"`
 	Address netip.Addr `json:"address"` // the IP address to check, the same for all servers of the pool; default: the server's address
 
-	TLS *CheckTLS `json:"tls"` // makes the check use TLS, even if the pool does not; default: the pool's tls
+	TLS *CheckTLS `json:"tls" switch:"refused"` // makes the check use TLS, even if the pool does not; default: the pool's tls
 
 	Interval     time.Duration `json:"interval" default:"2s" filled:"true" range:"50ms..1h"` // the time between checks
 	Timeout      time.Duration `json:"timeout" filled:"true" range:"1ms..10s"`               // how long one check may take; default: `interval`, at most 10s

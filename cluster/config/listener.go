@@ -65,9 +65,9 @@ type Listener struct {
 	// SSLRequest and MySQL's TLS upgrade are not supported. For such clients, omit tls here and in the pool: their TLS then
 	// passes through to the servers.
 	TLS  *ListenerTLS `json:"tls" for:"tcp https"`
-	HSTS *HSTS        `json:"hsts" for:"https"` // adds the Strict-Transport-Security (HSTS) header to responses
+	HSTS *HSTS        `json:"hsts" for:"https" switch:"absent"` // adds the Strict-Transport-Security (HSTS) header to responses
 	// RedirectHTTPS redirects requests that match no route from HTTP to HTTPS. It is used instead of `pool`.
-	RedirectHTTPS *RedirectHTTPS `json:"redirect_https" for:"http"`
+	RedirectHTTPS *RedirectHTTPS `json:"redirect_https" for:"http" switch:"absent"`
 	HTTP2         *bool          `json:"http2" default:"true" for:"http https"` // accepts HTTP/2: by ALPN on https, and by prior knowledge (h2c, RFC 9113 3.3) on http
 	// HTTP3 also serves HTTP/3 (QUIC) on the same port number over UDP, and advertises it in the `Alt-Svc` header. QUIC
 	// always uses TLS 1.3, and has no PROXY protocol.
@@ -144,14 +144,14 @@ type Listener struct {
 	// Dataplane selects whether the user-space proxy or the kernel carries the traffic to the servers. If kernel forwarding
 	// does not support a setting, `kernel` rejects the configuration, and `auto` falls back to `user`.
 	Dataplane  Dataplane        `json:"dataplane" default:"user" for:"tcp udp" words:"user kernel auto"`
-	Forward    Forward          `json:"forward" for:"tcp udp"`                  // the settings for kernel forwarding (NAT, DSR or tunnel); it needs `dataplane: kernel` or `auto`
-	Timeouts   ListenerTimeouts `json:"timeouts"`                               // the client-side timeouts
-	AccessLog  *bool            `json:"access_log"`                             // writes this listener's requests or connections to the access log; default: true on http and https, otherwise false
-	Tracing    *Traced          `json:"tracing" for:"http https"`               // overrides the cluster's tracing for this listener
-	Auth       *Auth            `json:"auth" for:"http https"`                  // requires authentication: basic, JWT, forward auth or client certificates (mTLS)
-	Compress   *Compress        `json:"compress" for:"http https"`              // compresses responses with gzip, Brotli or zstd
-	WAF        *WAF             `json:"waf" for:"http https"`                   // the web application firewall, with the OWASP Core Rule Set
-	ErrorPages []ErrorPage      `json:"error_pages" for:"http https" max:"100"` // custom error pages for the errors that the proxy itself generates
+	Forward    Forward          `json:"forward" for:"tcp udp"`                     // the settings for kernel forwarding (NAT, DSR or tunnel); it needs `dataplane: kernel` or `auto`
+	Timeouts   ListenerTimeouts `json:"timeouts"`                                  // the client-side timeouts
+	AccessLog  *bool            `json:"access_log"`                                // writes this listener's requests or connections to the access log; default: true on http and https, otherwise false
+	Tracing    *Traced          `json:"tracing" for:"http https" switch:"enabled"` // overrides the cluster's tracing for this listener
+	Auth       *Auth            `json:"auth" for:"http https" switch:"absent"`     // requires authentication: basic, JWT, forward auth or client certificates (mTLS)
+	Compress   *Compress        `json:"compress" for:"http https" switch:"absent"` // compresses responses with gzip, Brotli or zstd
+	WAF        *WAF             `json:"waf" for:"http https" switch:"absent"`      // the web application firewall, with the OWASP Core Rule Set
+	ErrorPages []ErrorPage      `json:"error_pages" for:"http https" max:"100"`    // custom error pages for the errors that the proxy itself generates
 	// FailureHeaders are headers to add to the errors that the proxy itself generates, such as 401, 413, 429 and 502. That
 	// includes `respond` and auth.forward with a status of 400 or above. With CORS headers, scripts in a browser can read
 	// these statuses. A header that the response already has, such as Cache-Control, stays unchanged. The values can use

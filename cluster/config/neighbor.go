@@ -22,11 +22,11 @@ type Neighbor struct {
 	Interface string `json:"interface" format:"interface"`
 	// Gateway makes each node peer with its own default gateway of this address family, instead of `address`.
 	Gateway  Family        `json:"gateway" words:"ipv4 ipv6"`
-	Port     uint16        `json:"port" default:"179" filled:"true" range:"1..65535"`                    // the router's BGP port; with `passive`, the port on which the nodes listen
-	ASN      uint32        `json:"asn" required:"true" range:"1..4294967294" named:"external"`           // the router's AS number (remote AS), or external for any other than the local one
-	LocalASN uint32        `json:"local_asn" range:"1..4294967294"`                                      // the nodes' AS number in sessions with this router; default: each node's `asn` in the top-level `nodes`
-	Nodes    []string      `json:"nodes" format:"name" least:"name at least one node"`                   // the nodes that peer with this router; default: all
-	HoldTime time.Duration `json:"hold_time" default:"3s" filled:"true" range:"3s..65535s" whole:"true"` // the BGP hold time (RFC 4271 4.2), in whole seconds: the session fails if no message arrives for this long
+	Port     uint16        `json:"port" default:"179" filled:"true" range:"1..65535"`                         // the router's BGP port; with `passive`, the port on which the nodes listen
+	ASN      uint32        `json:"asn" required:"true" range:"1..4294967294" named:"external" notation:"asn"` // the router's AS number (remote AS), or external for any other than the local one
+	LocalASN uint32        `json:"local_asn" range:"1..4294967294" notation:"asn"`                            // the nodes' AS number in sessions with this router; default: each node's `asn` in the top-level `nodes`
+	Nodes    []string      `json:"nodes" format:"name" least:"name at least one node" notation:"node"`        // the nodes that peer with this router; default: all
+	HoldTime time.Duration `json:"hold_time" default:"3s" filled:"true" range:"3s..65535s" whole:"true"`      // the BGP hold time (RFC 4271 4.2), in whole seconds: the session fails if no message arrives for this long
 	// ConnectRetry is the longest wait before a lost session is retried, in whole seconds.
 	ConnectRetry time.Duration `json:"connect_retry" default:"1s" filled:"true" range:"1s..3600s" whole:"true"`
 	// Communities are the BGP communities of all VIPs' routes to this neighbor, in the same format as those of a VIP. An UPDATE
@@ -42,7 +42,7 @@ type Neighbor struct {
 	// NextHops maps node names to the addresses that these nodes announce as next hops: at most one of each family. Default:
 	// the addresses in each node's node file; with `gateway`, the session's address for its own family. BGP unnumbered always
 	// uses the link-local address.
-	NextHops map[string][]netip.Addr `json:"next_hops" empty:"ok"`
+	NextHops map[string][]netip.Addr `json:"next_hops" empty:"ok" notation:"node"`
 	// Password is the TCP MD5 password of the session (RFC 2385), with 1 to 80 bytes. The router must have the same one.
 	Password Secret `json:"password" max:"256"`
 	// TTLSecurity is how many hops away the router may be (GTSM, RFC 5082). Packets from farther away are dropped. Use 1 or
@@ -56,7 +56,7 @@ type Neighbor struct {
 	// Source is the source address of the session (update-source): one address if one node peers with the neighbor, or a
 	// mapping by node name, such as {n1: 10.0.1.2, n2: 10.0.2.2}. A node without one uses one of its addresses in the
 	// router's subnet, preferably the one in its node file. With `passive`, it accepts the session on any address.
-	Source map[string]netip.Addr `json:"source" single:"ok"`
+	Source map[string]netip.Addr `json:"source" single:"ok" notation:"node"`
 	// LocalRole is the BGP role of the local AS (RFC 9234), which some routers require. rs means route server. The router
 	// must have the matching role: customer goes with provider, rs with rs-client, and peer with peer. It works only with
 	// eBGP. Default: no role is sent.
@@ -68,7 +68,7 @@ type Neighbor struct {
 	SlowStart time.Duration `json:"slow_start" range:"1s..1h" off:"0s"`
 	// BFD enables Bidirectional Forwarding Detection (RFC 5880, 5881, 5883), with which a node and the router detect each
 	// other's failure within a fraction of a second. It must also be enabled on the router. Default: off.
-	BFD *BFD `json:"bfd" null:"write {} for the defaults, or remove it for no BFD"`
+	BFD *BFD `json:"bfd" null:"write {} for the defaults, or remove it for no BFD" switch:"absent"`
 }
 
 // ExternalASN is the ASN of a neighbor with `asn: external`.

@@ -9,14 +9,14 @@ import (
 
 // Node has the settings in which a node differs from the others. A node needs no entry to be a member of the cluster.
 type Node struct {
-	Name string `json:"name" required:"true" format:"name"` // the node's name, as in its node file
+	Name string `json:"name" required:"true" format:"name" notation:"node"` // the node's name, as in its node file
 	// Zone is where the node is, such as a rack or an availability zone. The node prefers the servers of that zone.
 	// Default: none, so it uses all servers alike.
 	Zone string `json:"zone" format:"name"`
 	// Weight is the node's share of the traffic in BGP mode, relative to the other nodes. If any node has a weight, all
 	// announce theirs as link bandwidth (weighted ECMP). Default: 1.
 	Weight int    `json:"weight" range:"1..100"`
-	ASN    uint32 `json:"asn" range:"1..4294967294"` // the node's own AS number (RFC 7938), for the neighbors that have no local_asn
+	ASN    uint32 `json:"asn" range:"1..4294967294" notation:"asn"` // the node's own AS number (RFC 7938), for the neighbors that have no local_asn
 }
 
 // EffectiveWeight returns the node's weight, or the default.

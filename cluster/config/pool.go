@@ -39,14 +39,14 @@ type Pool struct {
 	Owner       string       `json:"owner" ref:"owners"`
 	Balance     Balance      `json:"balance" default:"round_robin" filled:"true" words:"round_robin least_conn source_hash uri_hash header_hash cookie_hash query_hash random latency first active_passive"` // the load balancing algorithm
 	Hash        Hash         `json:"hash"`                                                                                                                                                                   // the settings for consistent hashing, with the hash algorithms of `balance`
-	HealthCheck *HealthCheck `json:"health_check" null:"write {} for a TCP check with the defaults, or remove it for no check"`                                                                              // an active health check of each server; default: none, so servers count as healthy
+	HealthCheck *HealthCheck `json:"health_check" null:"write {} for a TCP check with the defaults, or remove it for no check" switch:"absent"`                                                              // an active health check of each server; default: none, so servers count as healthy
 	Agent       *Agent       `json:"agent"`                                                                                                                                                                  // an agent check, by which each server reports its own weight or state; default: none
 
 	// MaxFails is a passive health check, as in nginx: after this many failed requests within fail_timeout, a server gets no
 	// requests for fail_timeout. 0 turns it off.
 	MaxFails    int            `json:"max_fails" range:"0..10000"`
 	FailTimeout time.Duration  `json:"fail_timeout" range:"10ms..24h"`                   // the period in which max_fails counts failures, and for which the server is then skipped; default: 10s
-	Outlier     *Outlier       `json:"outlier"`                                          // outlier detection (a circuit breaker), which ejects a server after consecutive failures; default: off
+	Outlier     *Outlier       `json:"outlier" switch:"absent"`                          // outlier detection (a circuit breaker), which ejects a server after consecutive failures; default: off
 	SlowStart   *time.Duration `json:"slow_start" default:"5m" range:"1s..24h" off:"0s"` // the warm-up time over which a recovered or added server ramps up to its full weight; a pool with `services` has none unless it sets this key
 	// FailOpen sends traffic to all servers while none is healthy (panic mode). With false, none gets traffic, and a change
 	// that leaves only servers that were never checked waits up to 2s for their first check. If the key is not set and a
@@ -64,7 +64,7 @@ type Pool struct {
 	MaxRequestsPerServer int           `json:"max_requests_per_server" range:"0..10000000"` // like max_requests, but for each server; 0 means no limit
 	Queue                int           `json:"queue" range:"0..1000000"`                    // how many requests may wait when a limit is reached; the queue is fair, so one client cannot crowd out the others
 	QueueTimeout         time.Duration `json:"queue_timeout" range:"1ms..10m"`              // how long a request may wait in `queue`; default: 1s
-	Adaptive             *Adaptive     `json:"adaptive"`                                    // an adaptive concurrency limit, which follows the servers' latency; default: off
+	Adaptive             *Adaptive     `json:"adaptive" switch:"absent"`                    // an adaptive concurrency limit, which follows the servers' latency; default: off
 
 	Retry       Retry        `json:"retry"`       // the retry budget, which prevents retry storms
 	Persistence *Persistence `json:"persistence"` // sticky sessions (session affinity): a cookie keeps each client on the same server; default: off
@@ -72,8 +72,8 @@ type Pool struct {
 	// through any node. The value is how many sessions each node remembers at least, in up to 80 bytes each. It is for TLS
 	// passthrough listeners, and for TLS 1.2 servers that issue no tickets, since TLS 1.3 has no such IDs. 0 turns it off.
 	TLSSessions int      `json:"tls_sessions" range:"0..10000000"`
-	TLS         *PoolTLS `json:"tls"`   // uses TLS to the servers (re-encryption), optionally with a client certificate (mTLS); default: plain text
-	HTTP2       bool     `json:"http2"` // uses HTTP/2 to the servers, as gRPC needs: by ALPN with TLS, and by prior knowledge (h2c, RFC 9113 3.3) without
+	TLS         *PoolTLS `json:"tls" switch:"absent"` // uses TLS to the servers (re-encryption), optionally with a client certificate (mTLS); default: plain text
+	HTTP2       bool     `json:"http2"`               // uses HTTP/2 to the servers, as gRPC needs: by ALPN with TLS, and by prior knowledge (h2c, RFC 9113 3.3) without
 	// SendProxy sends a PROXY protocol header of this version on each connection to a server, so that the server learns the
 	// real client IP. v2_tls also describes the TLS connection that the listener terminated: its version, SNI, ALPN, and the
 	// common name of the client certificate.

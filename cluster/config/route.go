@@ -50,8 +50,8 @@ type Route struct {
 	Respond  *Respond  `json:"respond" role:"template"`  // responds with a fixed response, such as a maintenance page or a 403
 	Files    *Files    `json:"files"`                    // serves static files
 
-	FastCGI *FastCGI `json:"fastcgi"`                                                                   // uses FastCGI to the servers, as for PHP-FPM; it needs `pool` or `split`
-	UWSGI   *UWSGI   `json:"uwsgi" null:"write {} for servers that speak uwsgi, or remove it for HTTP"` // uses the uwsgi protocol to the servers; it needs `pool` or `split`
+	FastCGI *FastCGI `json:"fastcgi"`                                                                                   // uses FastCGI to the servers, as for PHP-FPM; it needs `pool` or `split`
+	UWSGI   *UWSGI   `json:"uwsgi" null:"write {} for servers that speak uwsgi, or remove it for HTTP" switch:"absent"` // uses the uwsgi protocol to the servers; it needs `pool` or `split`
 
 	// Variables expands variables such as ${client.address} in the paths, hosts and headers of `redirect`, `respond` and
 	// `rewrite`, in the body of `respond`, and in the parameters of `fastcgi` and `uwsgi`. A literal `$` is then written as
@@ -103,13 +103,13 @@ type Route struct {
 	// missing pages, or a sorry server for when no server works. They apply after retry_on.
 	ErrorPools []ErrorPool `json:"error_pools" max:"8"`
 
-	Mirror   *Mirror   `json:"mirror"`                  // traffic mirroring (shadowing): sends copies of requests to another pool; it needs `pool` or `split`
-	Rewrite  *Rewrite  `json:"rewrite" role:"template"` // rewrites URLs, headers and response bodies; it needs `pool` or `split`, or for responses, `files`
-	Auth     *Auth     `json:"auth"`                    // requires authentication, and replaces the auth of the listener and of outer routes; an owner's route adds to that of a shared listener
-	Tracing  *Traced   `json:"tracing"`                 // overrides the listener's tracing
-	Compress *Compress `json:"compress"`                // compresses responses, and inherits the other keys of the listener's compress; it needs `pool`, `split` or `files`
-	Cache    *Cache    `json:"cache"`                   // caches responses in memory; it needs `pool` or `split`
-	WAF      *WAF      `json:"waf"`                     // the web application firewall, which inherits the other keys of an outer route's or the listener's waf, or in an owner's route adds to that of a shared listener; it needs `pool`, `split` or `files`
+	Mirror   *Mirror   `json:"mirror"`                    // traffic mirroring (shadowing): sends copies of requests to another pool; it needs `pool` or `split`
+	Rewrite  *Rewrite  `json:"rewrite" role:"template"`   // rewrites URLs, headers and response bodies; it needs `pool` or `split`, or for responses, `files`
+	Auth     *Auth     `json:"auth" switch:"enabled"`     // requires authentication, and replaces the auth of the listener and of outer routes; an owner's route adds to that of a shared listener
+	Tracing  *Traced   `json:"tracing" switch:"enabled"`  // overrides the listener's tracing
+	Compress *Compress `json:"compress" switch:"enabled"` // compresses responses, and inherits the other keys of the listener's compress; it needs `pool`, `split` or `files`
+	Cache    *Cache    `json:"cache" switch:"absent"`     // caches responses in memory; it needs `pool` or `split`
+	WAF      *WAF      `json:"waf" switch:"enabled"`      // the web application firewall, which inherits the other keys of an outer route's or the listener's waf, or in an owner's route adds to that of a shared listener; it needs `pool`, `split` or `files`
 }
 
 // Need requires a number of available servers in a pool, as seen by the node that handles the request. Only servers that

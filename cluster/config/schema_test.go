@@ -16,6 +16,7 @@ import (
 
 func TestEveryTagMeansSomething(t *testing.T) {
 	known := strings.Fields("json alias required default filled for range off named truth whole words format keys max ref least empty null always statuses single lists described role unit")
+	known = append(known, "notation", "switch")
 	protocols := schema.Of(reflect.TypeFor[config.Listener]()).ByKey["protocol"].Words
 	count := 0
 	configtest.EveryRecord(func(typ reflect.Type) {
@@ -30,6 +31,9 @@ func TestEveryTagMeansSomething(t *testing.T) {
 			}
 			f := schema.Of(typ).Fields[i] // panics on a tag that it cannot read
 			count++
+			if f.Switch == schema.SwitchEnabled && schema.Of(f.Typ.Elem()).ByKey["enabled"] == nil {
+				t.Errorf("%s: false stands for the key enabled, which is missing", at)
+			}
 			if f.Key == "" || formats.CheckName(f.Key) != nil {
 				t.Errorf("%s: the key is %q", at, f.Key)
 			}

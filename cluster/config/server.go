@@ -83,9 +83,9 @@ func (s Server) checkProbeAddress(c *Checker, path string) {
 // means plain text, HTTP/1.1 and no PROXY header. Any other connection must repeat the pool's `tls`, and its own `tls` the
 // pool's `ca`. Health checks follow it as they follow the pool's keys.
 type Connection struct {
-	TLS       *PoolTLS    `json:"tls" described:"later"`           // uses TLS to this server; default: plain text
-	HTTP2     bool        `json:"http2"`                           // uses HTTP/2 to this server, like http2 of a pool
-	SendProxy ProxyHeader `json:"send_proxy" words:"v1 v2 v2_tls"` // sends a PROXY protocol header of this version, like send_proxy of a pool; default: no header
+	TLS       *PoolTLS    `json:"tls" described:"later" switch:"absent"` // uses TLS to this server; default: plain text
+	HTTP2     bool        `json:"http2"`                                 // uses HTTP/2 to this server, like http2 of a pool
+	SendProxy ProxyHeader `json:"send_proxy" words:"v1 v2 v2_tls"`       // sends a PROXY protocol header of this version, like send_proxy of a pool; default: no header
 }
 
 // ConnectionTo returns the connection settings for one of AllServers.

@@ -37,7 +37,7 @@ type VIP struct {
 	Mode      Mode         `json:"mode" default:"bgp" filled:"true" words:"bgp arp"` // how traffic for the VIP reaches the nodes
 	// Nodes are the nodes that announce the VIP, or answer for it. Default: all nodes, or in BGP mode, all that peer with
 	// one of its neighbors.
-	Nodes []string `json:"nodes" format:"name" max:"1000"`
+	Nodes []string `json:"nodes" format:"name" max:"1000" notation:"node"`
 	// Group is a name shared by VIPs that must be on the same node, such as an external and an internal one, like a sync
 	// group in keepalived. In ARP mode, one node has all of them. In both modes, a node that does not serve one of them
 	// gives up the others too, if another node can serve more of the group. With `fail_open: false`, it always gives them
@@ -83,7 +83,7 @@ type VIP struct {
 	FailOpen *bool `json:"fail_open" default:"true"`
 	// Probe is how a node tests its own listeners: it connects to each address of each listener of the VIP, and sends a
 	// request to HTTP listeners. The node announces the VIP only after all probes have passed. Default: on.
-	Probe *Probe `json:"probe" null:"write {} for the defaults, or remove it, which means the same"`
+	Probe *Probe `json:"probe" null:"write {} for the defaults, or remove it, which means the same" switch:"refused"`
 }
 
 // ForOtherServices reports whether other programs of the nodes serve at the VIP.

@@ -20,6 +20,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/atomicfile"
 	"github.com/pharos-lb/pharos/cluster/boundedfile"
 	"github.com/pharos-lb/pharos/cluster/config/diag"
+	"github.com/pharos-lb/pharos/cluster/config/formats"
 	"github.com/pharos-lb/pharos/cluster/config/schema"
 	"github.com/pharos-lb/pharos/cluster/security"
 )
@@ -29,7 +30,7 @@ import (
 // tags (cluster/config/schema).
 type Config struct {
 	// Name is the node's name, which must be unique in the cluster. It has 1 to 63 of the characters a-z, 0-9 and '-'.
-	Name string `json:"name" required:"true"`
+	Name string `json:"name" required:"true" notation:"node"`
 	// Address is the host:port at which the other nodes reach this node's control port. The port is 7443 if you leave it out.
 	Address string `json:"address" required:"true"`
 	// Gossip is the host:port at which the other nodes exchange heartbeats with this node, by UDP and TCP. Default: the host of
@@ -177,7 +178,7 @@ func WithControlPort(address string) string {
 	if _, _, err := net.SplitHostPort(address); err == nil || address == "" {
 		return address
 	}
-	return net.JoinHostPort(unbracket(address), strconv.Itoa(DefaultControlPort))
+	return net.JoinHostPort(unbracket(formats.BareAddress(address)), strconv.Itoa(DefaultControlPort))
 }
 
 func unbracket(host string) string {

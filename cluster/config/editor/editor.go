@@ -53,7 +53,7 @@ func Tree(c config.Config, e Edit) (yamldoc.Node, error) {
 // forNode adapts an edit of nodes.NAME.KEY. A node exists without an entry, so its first key creates the entry, and
 // removing its last key removes the entry.
 func (e Edit) forNode(c config.Config) (config.Config, Edit) {
-	path, ok := strings.CutPrefix(e.Path, "nodes.")
+	path, ok := strings.CutPrefix(strings.ToLower(e.Path), "nodes.")
 	name, key, _ := strings.CutLast(path, ".")
 	field := schema.Of(reflect.TypeFor[config.Node]()).ByKey[key]
 	if !ok || field == nil || name == "" || key == "name" || e.Add != "" {
@@ -110,7 +110,9 @@ func Choices(c config.Config, path string) []string {
 		return nil
 	case at.field.Ref != "":
 		return Next(c, at.field.Ref)
-	case at.typ.Kind() == reflect.Bool:
+	case at.field.Switch == schema.SwitchRefused:
+		return []string{"true"}
+	case at.typ.Kind() == reflect.Bool, at.field.Switch != "":
 		return []string{"true", "false"}
 	}
 	return slices.Clone(at.field.Words)

@@ -174,7 +174,7 @@ func TestAValueOfTheWrongKindRemovesNothing(t *testing.T) {
 		{"listeners", "[x]", "listeners.NAME.KEY"},
 		{"listeners", "[{}]", "listeners.NAME.KEY"},
 		{"registry", "postgres://u:secret@db/pharos", "registry.KEY"},
-		{"steering", "false", "steering.KEY, where KEY is one of enabled, port"},
+		{"steering", "7480", "steering.KEY, where KEY is one of enabled, port"},
 		{"steering", "[]", "steering.KEY"},
 		{"history", "50", "history.KEY"},
 	} {

@@ -48,6 +48,7 @@ func (at location) refuse(path string, n yamldoc.Node) error {
 	switch t := at.typ; {
 	case at.named != "" && n.Kind != yamldoc.Mapping:
 		return fmt.Errorf("there is no %q: to add it, give all its required keys, such as '{address: \"10.0.0.1:80\"}'", path)
+	case at.field != nil && at.field.Switch != "" && yamldoc.Unquoted(n).Kind == yamldoc.Bool:
 	case !schema.IsScalar(t) && n.Kind != yamldoc.Mapping:
 		return fmt.Errorf("%[1]s has keys, but the value is %[2]s: set %[1]s.KEY, where KEY is one of %[3]s", path, n.Kind, shortList(schema.KeysOf(t)))
 	case at.field == nil && at.named == "" && noKeys(n):
@@ -120,6 +121,9 @@ func findIn(n *yamldoc.Node, path string, create bool) (location, error) {
 		case t.Kind() == reflect.Slice && schema.HasNames(t.Elem()):
 			names := parent.Names()
 			place += "[]"
+			if schema.Of(t.Elem()).ByKey["name"].Notation == schema.NotationNode {
+				rest = strings.ToLower(rest)
+			}
 			i, after := NamedBy(rest, names)
 			if i < 0 {
 				if !create || after != "" {

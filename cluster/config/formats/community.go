@@ -22,7 +22,7 @@ func ParseCommunity(s string) (uint32, bool) {
 	if c, ok := wellKnown[s]; ok {
 		return c, true
 	}
-	parts, ok := numbers(s, 2, 16)
+	parts, ok := numbers(s, ":", 2, 16)
 	if !ok {
 		return 0, false
 	}
@@ -43,17 +43,17 @@ func FormatCommunity(c uint32) string {
 // ParseLargeCommunity reads a large community as a configuration has it:
 // "ASN:function:value", each 0 to 4294967295 in plain decimal digits (RFC 8092 5).
 func ParseLargeCommunity(s string) ([3]uint32, bool) {
-	parts, ok := numbers(s, 3, 32)
+	parts, ok := numbers(s, ":", 3, 32)
 	if !ok {
 		return [3]uint32{}, false
 	}
 	return [3]uint32(parts), true
 }
 
-// numbers reads several numbers with colons between them. There must be count numbers, in plain
+// numbers reads several numbers with a separator between them. There must be count numbers, in plain
 // decimal digits and with at most the given number of bits.
-func numbers(s string, count, bits int) ([]uint32, bool) {
-	parts := strings.SplitN(s, ":", count+1)
+func numbers(s, separator string, count, bits int) ([]uint32, bool) {
+	parts := strings.SplitN(s, separator, count+1)
 	if len(parts) != count {
 		return nil, false
 	}

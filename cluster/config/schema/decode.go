@@ -33,7 +33,7 @@ type Decoder struct {
 // Options say how a document is read. The zero value is for stored data.
 type Options struct {
 	// FillIn is for a document that an operator wrote: the defaults that are stored with the configuration are filled
-	// in, and values may have other spellings than the stored one, such as "80", 10MB and 1d.
+	// in, and values may have other spellings than the stored one, such as "80", 10MB, 1d and AS1.10.
 	FillIn bool
 	loose  bool // Numbers may use any notation, and may be written as text.
 	// Unrestricted says what happens if a key of a record has no value, or "" if that is harmless. It may be nil.
@@ -87,6 +87,12 @@ func (r *Decoder) readRecord(path string, n yamldoc.Node, to reflect.Value) {
 			r.chosen[path] = value
 			r.unknown(record, key, at)
 			return
+		}
+		if r.FillIn && f.Switch != "" && truth(value) != "" {
+			var given bool
+			if value, given = r.switched(path, value, f); !given {
+				return
+			}
 		}
 		written.fields |= 1 << f.Index
 		written.empty = written.empty || value.Kind == yamldoc.Null
@@ -222,6 +228,9 @@ func (r *Decoder) mapping(path string, n yamldoc.Node, to reflect.Value, f *Fiel
 		}
 		return
 	}
+	if r.FillIn && f.Notation == NotationNode {
+		n = withLowerKeys(n)
+	}
 	r.pairs(path, n, func(key string, at yamldoc.Position, path string, value yamldoc.Node) {
 		r.chosen[path] = value
 		switch {
@@ -245,7 +254,7 @@ func (r *Decoder) scalar(path string, n yamldoc.Node, to reflect.Value, f *Field
 	if r.loose && f.Unit != "" {
 		n = inDigits(n) // first, since 0x1B and 1e3 are no sizes
 	}
-	if r.FillIn && n.Kind == yamldoc.Text {
+	if r.FillIn && (n.Kind == yamldoc.Text || n.Kind == yamldoc.Float && f.Notation == NotationASN) {
 		var err error
 		if n, err = f.respell(n, to.Type()); err != nil {
 			r.wrong(path, n, "is %s, %v", diag.Quote(n.Text), err)

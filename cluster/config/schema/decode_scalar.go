@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/config/diag"
+	"github.com/pharos-lb/pharos/cluster/config/formats"
 	"github.com/pharos-lb/pharos/cluster/config/unit"
 	"github.com/pharos-lb/pharos/cluster/config/yamldoc"
 )
@@ -212,8 +213,8 @@ func (r *Decoder) address(path string, n yamldoc.Node, to *netip.Addr) {
 	}
 	a, err := netip.ParseAddr(s)
 	if err != nil {
-		if _, err := netip.ParsePrefix(s); err == nil {
-			r.wrong(path, n, "is %s, must be an address without a prefix length", diag.Quote(s))
+		if p, err := netip.ParsePrefix(formats.CIDR(s)); err == nil {
+			r.wrong(path, n, "is %s, must be one address, not a network: remove /%d, or write /%d", diag.Quote(s), p.Bits(), p.Addr().BitLen())
 		} else {
 			r.wrong(path, n, "is %s, must be an IPv4 or IPv6 address", diag.Quote(s))
 		}
@@ -248,8 +249,8 @@ func (r *Decoder) prefix(path string, n yamldoc.Node, to *netip.Prefix) {
 	}
 	p, err := netip.ParsePrefix(s)
 	if err != nil {
-		if a, err := netip.ParseAddr(s); err == nil && a.Zone() == "" {
-			r.wrong(path, n, "is %s: the prefix length is missing: write %s/%d for this single address", diag.Quote(s), a, a.BitLen())
+		if a, err := netip.ParseAddr(s); err == nil && a.IsUnspecified() {
+			r.wrong(path, n, "is %s: the prefix length is missing: write %s/0 for all addresses", diag.Quote(s), a)
 		} else {
 			r.wrong(path, n, "is %s, must be a network such as 10.0.0.0/8 or 2001:db8::/32", diag.Quote(s))
 		}

@@ -27,6 +27,10 @@ import (
 //	          do the same
 //	named     a word that a uint32 may be instead of a number; the model has Named for it
 //	truth     the number that true stands for; false is 0
+//	notation  "asn" for an AS number, which may be asdot; "node" for node names, which may have upper case,
+//	          and in a mapping are the keys
+//	switch    true may stand for a record with all defaults; the value says what false means: see the
+//	          constants of type Switch
 //	whole     a duration is in whole seconds
 //	unit      a number is a size in "bytes" or "MB", which a document may write as 512k or 10MB
 //	words     the allowed values
@@ -50,6 +54,22 @@ const SingleKey = ""
 
 // Named is the value of a field that was given as the word in its tag "named". It cannot be given as a number.
 const Named = math.MaxUint32
+
+// The values of the tag "notation".
+const (
+	NotationASN  = "asn"
+	NotationNode = "node"
+)
+
+// Switch says what false means in place of a record.
+type Switch string
+
+// The values of the tag "switch".
+const (
+	SwitchAbsent  Switch = "absent"  // the same as leaving the key out
+	SwitchEnabled Switch = "enabled" // {enabled: false}, since the feature is on or inherited without the key
+	SwitchRefused Switch = "refused" // an error, since the key cannot turn the feature off
+)
 
 // role is a special meaning of a field.
 type role string
@@ -92,7 +112,8 @@ type Field struct {
 	Protocols, Words       []string
 	Format, Keys           string
 	Unit                   string // "bytes" or "MB" for a size
-	Named                  string
+	Named, Notation        string
+	Switch                 Switch
 	Max                    int    // 0: unbounded
 	truth, off             string // off is for text fields only
 	Ref, least, null       string
@@ -158,6 +179,7 @@ func fieldOf(index int, s reflect.StructField) Field {
 		Whole: s.Tag.Get("whole") == "true", Statuses: s.Tag.Get("statuses") == "true", Single: s.Tag.Get("single") == "ok",
 		Protocols: strings.Fields(s.Tag.Get("for")), Words: strings.Fields(s.Tag.Get("words")),
 		Format: s.Tag.Get("format"), Keys: s.Tag.Get("keys"), Unit: s.Tag.Get("unit"),
+		Notation: s.Tag.Get("notation"), Switch: Switch(s.Tag.Get("switch")),
 		Named: s.Tag.Get("named"), truth: s.Tag.Get("truth"), Ref: s.Tag.Get("ref"), least: s.Tag.Get("least"), null: s.Tag.Get("null"),
 	}
 	inner := s.Type

@@ -1,11 +1,16 @@
 package schema
 
 import (
+	"errors"
+	"net/netip"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/pharos-lb/pharos/cluster/config/diag"
+	"github.com/pharos-lb/pharos/cluster/config/formats"
 	"github.com/pharos-lb/pharos/cluster/config/pemtext"
 	"github.com/pharos-lb/pharos/cluster/config/unit"
 	"github.com/pharos-lb/pharos/cluster/config/yamldoc"
@@ -29,8 +34,23 @@ func (f *Field) respell(n yamldoc.Node, t reflect.Type) (yamldoc.Node, error) {
 	case t.Kind() == reflect.String && f.mayHavePEM():
 		n.Text = pemtext.Respell(n.Text)
 		return n, nil
-	case t.Kind() == reflect.String || t.Kind() == reflect.Struct:
+	case t.Kind() == reflect.String && f.Notation == NotationNode:
+		return as(yamldoc.Text, strings.ToLower(n.Text))
+	case t.Kind() == reflect.String:
+		n.Text = formats.Respell(f.Format, n.Text)
 		return n, nil
+	case t == reflect.TypeFor[netip.Addr]():
+		return as(yamldoc.Text, formats.BareAddress(n.Text))
+	case t == reflect.TypeFor[netip.Prefix]():
+		return as(yamldoc.Text, formats.CIDR(n.Text))
+	case t.Kind() == reflect.Struct:
+		return n, nil
+	case f.Notation == NotationASN && (f.Named == "" || n.Text != f.Named):
+		asn, ok := formats.ParseASN(n.Text) // YAML calls 1.10 a fraction, but the node has the digits as they were written.
+		if !ok {
+			return n, errors.New(strings.TrimSuffix("must be an AS number such as 65000, AS65000 or 1.10 (asdot), or "+f.Named, ", or "))
+		}
+		return as(yamldoc.Integer, strconv.FormatUint(uint64(asn), 10))
 	case t == reflect.TypeFor[time.Duration]():
 		if !strings.ContainsAny(n.Text, "dw") {
 			return n, nil
@@ -53,4 +73,30 @@ func (f *Field) respell(n yamldoc.Node, t reflect.Type) (yamldoc.Node, error) {
 		return n, err
 	}
 	return as(yamldoc.Integer, strconv.FormatInt(size, 10))
+}
+
+// switched returns the record for which true or false stands. given is false if the key counts as left out.
+func (r *Decoder) switched(path string, n yamldoc.Node, f *Field) (record yamldoc.Node, given bool) {
+	record = yamldoc.Node{Kind: yamldoc.Mapping, At: n.At}
+	switch on := truth(n) == "true"; {
+	case !on && f.Switch == SwitchRefused:
+		r.wrong(path, n, "is %s, but this key cannot turn the feature off: remove it for the default", n.Text)
+	case yamldoc.Unquoted(n).Kind != yamldoc.Bool:
+		r.wrong(path, n, "is %s, must be a mapping, true or false: write %s", diag.Quote(n.Text), truth(n))
+	case on:
+		return record, true
+	case f.Switch == SwitchEnabled:
+		record.Pairs = []yamldoc.Pair{{Key: "enabled", At: n.At, Value: yamldoc.Unquoted(n)}}
+		return record, true
+	}
+	return n, false
+}
+
+// withLowerKeys returns a copy of a mapping, since aliases share their nodes.
+func withLowerKeys(n yamldoc.Node) yamldoc.Node {
+	n.Pairs = slices.Clone(n.Pairs)
+	for i := range n.Pairs {
+		n.Pairs[i].Key = strings.ToLower(n.Pairs[i].Key)
+	}
+	return n
 }

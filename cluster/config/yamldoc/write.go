@@ -216,7 +216,7 @@ func (n Node) Document() []byte {
 	var w writer
 	w.comments(n, 0)
 	for _, section := range n.Pairs {
-		if section.Value.Kind == Mapping {
+		if kind := section.Value.Kind; kind != List && kind != Null {
 			w.pairs([]Pair{section}, 0)
 			continue
 		}

@@ -20,6 +20,8 @@ const (
 	booleanPattern  = `^(true|True|TRUE|false|False|FALSE)$`
 	statusPattern   = `^[2-5][0-9][0-9](-[2-5][0-9][0-9])?$`
 	namePattern     = `^[a-z0-9][a-z0-9_.-]{0,62}$`
+	nodePattern     = `^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$`
+	asnPattern      = `^([Aa][Ss] ?)?[0-9]+(\.[0-9]+)?$`
 )
 
 // rule is a JSON Schema of draft 7, which editors support best.
@@ -164,7 +166,12 @@ func (m model) valueRule(e ast.Expr, tag reflect.StructTag) rule {
 	}
 	if record := m.recordIn(e); record != "" {
 		// Draft 7 ignores all keywords next to $ref.
-		return rule{Type: []string{"object"}, AllOf: []rule{{Ref: "#/definitions/" + m.heading(record)}}}
+		r := rule{Type: []string{"object"}, AllOf: []rule{{Ref: "#/definitions/" + m.heading(record)}}}
+		if tag.Get("switch") != "" {
+			r.Type = append(r.Type, "boolean", "string")
+			r.Pattern, r.PatternError = booleanPattern, "Must be a mapping, true or false."
+		}
+		return r
 	}
 	r := scalarRule(e, tag)
 	if r.Type[0] == "string" {
@@ -183,10 +190,12 @@ func scalarRule(e ast.Expr, tag reflect.StructTag) rule {
 	case "number":
 		return numberRule(e, tag)
 	}
-	switch tag.Get("format") {
-	case "name":
+	switch format := tag.Get("format"); {
+	case format == "name" && tag.Get("notation") == "node":
+		return rule{Type: []string{"string"}, Pattern: nodePattern, PatternError: "Must be the name of a node."}
+	case format == "name":
 		return rule{Type: []string{"string"}, Pattern: namePattern, PatternError: "Must have 1 to 63 of a-z, 0-9, _, . and -, and start with a letter or digit."}
-	case "waf_rule":
+	case format == "waf_rule":
 		return rule{Type: []string{"string", "integer"}}
 	}
 	return rule{Type: []string{"string"}}
@@ -202,12 +211,19 @@ func numberRule(e ast.Expr, tag reflect.StructTag) rule {
 	case tag.Get("statuses") != "":
 		r.Pattern, r.PatternError = statusPattern, `Must be a status, or a range such as "200-299".`
 		r.Minimum, r.Maximum = new(200.0), new(599.0)
-	case tag.Get("named") != "":
-		r.Pattern, r.PatternError = integerPattern+"|^"+tag.Get("named")+"$", "Must be a whole number, or "+tag.Get("named")+"."
+	case tag.Get("notation") == "asn":
+		r.Type[0], r.Pattern, r.PatternError = "number", asnPattern, "Must be an AS number such as 65000, AS65000 or 1.10."
 	case tag.Get("truth") != "":
 		r.Type, r.Pattern = append(r.Type, "boolean"), integerPattern+"|"+booleanPattern
 	}
+	if word := tag.Get("named"); word != "" {
+		r.Pattern += "|^" + word + "$"
+		r.PatternError = strings.TrimSuffix(r.PatternError, ".") + ", or " + word + "."
+	}
 	low, high, bounded := strings.Cut(tag.Get("range"), "..")
+	if tag.Get("notation") == "asn" {
+		low = "(0" // Other programs read the asdot 0.5 as a fraction.
+	}
 	if !bounded {
 		return r
 	}

@@ -115,6 +115,9 @@ func TestTheSchemaAgreesWithPharos(t *testing.T) {
 		"# nothing":                                                             true,
 		"pools:\nvips: []":                                                      true,
 		fmt.Sprintf(neighbor, "bfd: {}"):                                        true,
+		fmt.Sprintf(neighbor, "bfd: true"):                                      true,
+		"steering: 'false'":                                                     true,
+		"nodes: [{name: LB1, zone: a}]":                                         true,
 		fmt.Sprintf(neighbor, "source: 10.0.0.2"):                               true,
 		fmt.Sprintf(neighbor, "source: {n1: 10.0.0.2}"):                         true,
 		fmt.Sprintf(neighbor, "ttl_security: true"):                             true,
@@ -122,6 +125,7 @@ func TestTheSchemaAgreesWithPharos(t *testing.T) {
 		"pools: [&a {name: a, balance: random, timeouts: }, {<<: *a, name: b}]": true,
 
 		fmt.Sprintf(neighbor, "bfd: "):           false,
+		fmt.Sprintf(neighbor, "bfd: fast"):       false,
 		fmt.Sprintf(neighbor, "port: 65536"):     false,
 		fmt.Sprintf(neighbor, "hold_time: 9"):    false,
 		fmt.Sprintf(route, "methods: GET"):       false,
@@ -144,7 +148,8 @@ func TestTheSchemaAgreesWithPharos(t *testing.T) {
 // The schema's patterns repeat what the decoder does, so this test tries each key with many values on both.
 func TestEachKeyTakesWhatTheDecoderTakes(t *testing.T) {
 	texts := strings.Fields(`null {} [] "" text 0 1 -1 80 301 1.2 0.5 70000 5000000000 true false "true" "False" "80" "301" "-1" "0.5"
-		"0" 0s 2s .5h 1m30s 1d 1d12h 2w 512k 10MB 1.5GiB 4096B 10.0.0.1 [a] [200] ["200"] [400-499] [942100] {a:_b} {a:_} {a:_[10.0.0.1]} 10_MB`)
+		"0" 0s 2s .5h 1m30s 1d 1d12h 2w 512k 10MB 1.5GiB 4096B 10.0.0.1 [a] [200] ["200"] [400-499] [942100] {a:_b} {a:_} {a:_[10.0.0.1]} 10_MB
+		AS65000 as1.10 "1.10" 65000.10 LB1 [LB1] [10.0.0.1] 10.0.0.1/32`)
 	seen, tried := map[reflect.Type]bool{}, 0
 	var visit func(record reflect.Type, s *jsonschema.Schema)
 	visit = func(record reflect.Type, s *jsonschema.Schema) {

@@ -78,6 +78,8 @@ func (m model) takes(e ast.Expr, tag reflect.StructTag) string {
 		add("list of ", plural(kind(e.(*ast.ArrayType).Elt), tag), "")
 	case typ != "list" && m.recordIn(e) != "":
 		add("", "mapping", "")
+	case tag.Get("notation") == "asn":
+		add("", "AS number, such as 65000, AS65000 or 1.10", "")
 	case tag.Get("format") == "name":
 		add("", "name", "")
 	case tag.Get("format") == "regexp" && typ == "string":
@@ -99,6 +101,7 @@ func (m model) takes(e ast.Expr, tag reflect.StructTag) string {
 	add("or ", tag.Get("named"), "")
 	add("", tag.Get("off"), " turns it off")
 	add("true means ", tag.Get("truth"), "")
+	add("or ", map[string]string{"absent": "true or false", "enabled": "true or false", "refused": "true"}[tag.Get("switch")], "")
 	if tag.Get("single") != "" {
 		parts = append(parts, "or a single value")
 	}

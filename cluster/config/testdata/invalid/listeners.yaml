@@ -33,7 +33,7 @@ listeners:
       client_auth: maybe
       client_ca: not PEM
     hsts: {max_age: 1h, preload: true}
-    trusted_sources: [10.0.0.1/8, 10.0.0.1, "::ffff:10.0.0.0/104", ten, 10.0.0.0/8, 10.0.0.0/8]
+    trusted_sources: [10.0.0.1/8, 0.0.0.0,  "::ffff:10.0.0.0/104", ten, 10.0.0.0/8, 10.0.0.0/8]
     via: pharos proxy
     underscores: perhaps
     limits: {header_fields: 0, header_line: 10, header_size: 1000000, body: -1}
