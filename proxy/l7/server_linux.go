@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/netip"
 	"slices"
@@ -53,21 +52,18 @@ type Options struct {
 // New returns a server. It fails if the chosen engine does not work here.
 // The server holds file descriptors, so the caller must call Run, which closes them.
 func New(log *slog.Logger, o Options) (*Server, error) {
-	chosen, err := choice.Make(cmp.Or(o.Engine, choice.Auto))
+	socket.Reserve()
+	chosen, loops, err := choice.Loops(cmp.Or(o.Engine, choice.Auto), o.Loops)
 	if err != nil {
 		return nil, err
 	}
-	socket.Reserve()
-	s := &Server{shared: shared{log: log, access: o.AccessLog, node: o.Node, handshakes: tlsconn.NewHandshakes(tlsconn.Limits{}), windows: newWindows()}, engine: chosen, workers: make(map[loop.Loop]*worker)}
+	s := &Server{
+		shared: shared{log: log, access: o.AccessLog, node: o.Node, handshakes: tlsconn.NewHandshakes(tlsconn.Limits{}), windows: newWindows()},
+		engine: chosen, loops: loops, workers: make(map[loop.Loop]*worker),
+	}
 	s.closes = make([]walk.Pace, o.Loops)
 	s.surplus.Store(int64(min(maxSurplus, socket.Descriptors()/8))) // Clients need most descriptors.
-	for i := range o.Loops {
-		l, err := chosen.New()
-		if err != nil {
-			s.ending.Store(true)
-			return nil, errors.Join(fmt.Errorf("make an event loop: %w", err), s.Run(context.Background()))
-		}
-		s.loops = append(s.loops, l)
+	for i, l := range loops {
 		s.workers[l] = newWorker(&s.shared, l, i)
 		s.workers[l].turns = l.Turns()
 		s.workers[l].sample = sampler.New(sampler.Places / o.Loops)
@@ -102,6 +98,13 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	running.Wait()
 	return errors.Join(errs...)
+}
+
+// Started waits until Run has started each loop, and reports whether all of them run.
+func (s *Server) Started() bool {
+	// A loop that fails still calls what was posted, but accepts no further function.
+	alive := collect(s, func(w *worker) bool { return w.loop.Post(func() {}) })
+	return len(alive) == len(s.loops) && !slices.Contains(alive, false)
 }
 
 func (s *Server) end() {

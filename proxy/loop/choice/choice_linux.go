@@ -3,7 +3,10 @@
 package choice
 
 import (
+	"errors"
 	"fmt"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/proxy/loop"
 	"github.com/pharos-lb/pharos/proxy/loop/epoll"
@@ -39,12 +42,12 @@ func Make(want Kind) (Choice, error) {
 		return Choice{Engine: Epoll}, nil
 	case Auto:
 		if err := uring.Probe(); err != nil {
-			return Choice{Engine: Epoll, Refused: err}, nil
+			return Choice{Engine: Epoll, Refused: withRemedy(err)}, nil
 		}
 		return Choice{Engine: IOUring}, nil
 	case IOUring:
 		if err := uring.Probe(); err != nil {
-			return Choice{}, fmt.Errorf("engine %s: %w", want, err)
+			return Choice{}, fmt.Errorf("engine %s: %w", want, withRemedy(err))
 		}
 		return Choice{Engine: IOUring}, nil
 	}
@@ -58,4 +61,52 @@ func (c Choice) New() (loop.Driver, error) {
 		return uring.New()
 	}
 	return epoll.New()
+}
+
+// Loops chooses an engine like [Make], and returns n event loops of it. The kernel may allow some rings but not all, since
+// they count as locked memory. Auto then chooses Epoll for all loops. After an error, no loop is left open.
+func Loops(want Kind, n int) (Choice, []loop.Driver, error) { return loopsBy(Choice.New, want, n) }
+
+func loopsBy(newLoop func(Choice) (loop.Driver, error), want Kind, n int) (Choice, []loop.Driver, error) {
+	c, err := Make(want)
+	if err != nil {
+		return Choice{}, nil, err
+	}
+	var loops []loop.Driver
+	for len(loops) < n {
+		l, err := newLoop(c)
+		if err == nil {
+			loops = append(loops, l)
+			continue
+		}
+		discard(loops)
+		if c.Engine == IOUring {
+			err = withRemedy(err)
+		}
+		err = fmt.Errorf("event loop %d of %d: %w", len(loops)+1, n, err)
+		if want != Auto || c.Engine == Epoll {
+			return Choice{}, nil, fmt.Errorf("engine %s: %w", c.Engine, err)
+		}
+		c, loops = Choice{Engine: Epoll, Refused: err}, nil
+	}
+	return c, loops, nil
+}
+
+// discard releases loops that have never run.
+func discard(loops []loop.Driver) {
+	for _, l := range loops {
+		l.Post(func() {})                      // A loop asks whether it is done only after an event.
+		_ = l.Run(func() bool { return true }) // It also releases the loop after an error.
+	}
+}
+
+// withRemedy adds to an error of io_uring what an operator can do about it.
+func withRemedy(err error) error {
+	switch {
+	case errors.Is(err, unix.ENOMEM):
+		return fmt.Errorf("%w: raise LimitMEMLOCK (ulimit -l) or the memory limit, or set \"engine: epoll\" in the node file", err)
+	case errors.Is(err, unix.EPERM), errors.Is(err, unix.ENOSYS):
+		return fmt.Errorf("%w: check kernel.io_uring_disabled and the system call filter, or set \"engine: epoll\" in the node file", err)
+	}
+	return err
 }
