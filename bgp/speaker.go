@@ -91,7 +91,8 @@ func New(c Config) *Speaker {
 
 // Run keeps the sessions established until ctx ends. Then it withdraws all
 // routes, ends the sessions with CEASE, administrative shutdown (RFC 4486), and
-// returns nil after all its goroutines have ended. It may be called only once.
+// returns nil after all its goroutines have ended. It does the same, but returns an error, if BFD
+// cannot start. It may be called only once.
 func (s *Speaker) Run(ctx context.Context) error {
 	s.applying.Lock()
 	if s.phase != fresh {
@@ -102,7 +103,7 @@ func (s *Speaker) Run(ctx context.Context) error {
 	// Start BFD first, since it may continue sessions for which routers expect
 	// packets right now.
 	err := s.want(s.pending)
-	watch := s.watch(ctx)
+	bfdEnded, endBFD := s.watch(ctx)
 	if err == nil {
 		err = s.reconcile(ctx, s.pending)
 	}
@@ -110,7 +111,10 @@ func (s *Speaker) Run(ctx context.Context) error {
 	s.dropAdopted()
 	s.applying.Unlock()
 	if _, unconfirmed := errors.AsType[*UnconfirmedError](err); err == nil || unconfirmed {
-		<-ctx.Done()
+		select {
+		case <-ctx.Done():
+		case <-bfdEnded: // Routers that expect BFD would take no route.
+		}
 		err = nil
 	}
 
@@ -125,7 +129,7 @@ func (s *Speaker) Run(ctx context.Context) error {
 	stopAll(s.list())
 	// End BFD last. If it ended first, a router might take this for a failure
 	// before it has got the withdrawals.
-	return errors.Join(err, watch())
+	return errors.Join(err, endBFD())
 }
 
 // Reconcile applies a new state. If the state is invalid, it changes nothing and

@@ -9,14 +9,19 @@ import (
 	"github.com/pharos-lb/pharos/bgp/bfd"
 )
 
-// watch runs BFD until the function that it returns is called.
-func (s *Speaker) watch(ctx context.Context) (end func() error) {
+// watch runs BFD until end is called, or BFD fails.
+func (s *Speaker) watch(ctx context.Context) (ended <-chan struct{}, end func() error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	ended := make(chan error, 1)
-	go func() { ended <- s.bfd.Run(ctx) }()
-	return func() error {
+	done := make(chan struct{})
+	var err error
+	go func() {
+		defer close(done)
+		err = s.bfd.Run(ctx)
+	}()
+	return done, func() error {
 		cancel()
-		return <-ended
+		<-done
+		return err
 	}
 }
 

@@ -95,7 +95,6 @@ func (e *Engine) Run(ctx context.Context) error {
 	if err != nil {
 		e.phase = stopped
 		e.mu.Unlock()
-		close(e.begun)
 		return err
 	}
 	e.phase, e.loop = running, l
@@ -132,7 +131,7 @@ func (e *Engine) Run(ctx context.Context) error {
 }
 
 // Begun returns a channel that is closed when Run has sent a packet on each adopted
-// session, or has failed. After that, the previous process may stop sending.
+// session. After that, the previous process may stop sending. If Run fails, it stays open.
 func (e *Engine) Begun() <-chan struct{} { return e.begun }
 
 // Set sets the peers. Sessions with removed peers are taken down on purpose. Changed
