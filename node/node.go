@@ -135,6 +135,7 @@ func New(opts Options) (_ *Node, err error) {
 	defer func() {
 		if err = datadir.Advise(opts.Dir, err); err != nil {
 			n.refuse(err)
+			err = adviseDescriptors(err)
 		}
 	}()
 	if n.config, err = nodefile.Load(opts.Dir); err != nil {

@@ -65,10 +65,13 @@ type run struct {
 //
 // If a task of the control plane fails, Run logs that and shows it in status, but continues:
 // serving traffic does not depend on it. Run returns an error only if the data plane fails.
+// Neither the routers, the other members nor the service manager hear of a node whose proxy does not start.
 //
 // If a task does not stop in time, Run logs its name and returns all the same. The task then
 // ends with the process.
-func (n *Node) Run(ctx context.Context) error {
+func (n *Node) Run(ctx context.Context) error { return adviseDescriptors(n.runUntil(ctx)) }
+
+func (n *Node) runUntil(ctx context.Context) error {
 	tuneRuntime()
 	r := &run{Node: n, base: context.WithoutCancel(ctx)}
 	r.failed, r.fail = context.WithCancelCause(r.base)
@@ -83,8 +86,9 @@ func (n *Node) Run(ctx context.Context) error {
 		if err := r.takeOver(ctx); err != nil {
 			return fmt.Errorf("take over from the previous process: %w", err)
 		}
-	} else {
-		r.startAlone()
+	} else if err := r.startAlone(); err != nil {
+		_ = n.store.Close() // It has never run.
+		return err
 	}
 	r.startHooks()
 	r.serveRequests()
@@ -114,18 +118,21 @@ func (n *Node) Run(ctx context.Context) error {
 }
 
 // startAlone starts all subsystems when no other process runs the node.
-func (r *run) startAlone() {
+func (r *run) startAlone() error {
 	if removed, err := r.addrs.CleanUp(); err != nil {
 		r.logger.Warn("could not remove the VIPs of an earlier run from the loopback interface", "error", err)
 	} else if len(removed) > 0 {
 		r.logger.Info("removed the VIPs of an earlier run from the loopback interface", "addresses", removed)
 	}
+	if err := r.startProxy(); err != nil {
+		return err
+	}
 	r.prepareKernel()
-	r.startProxy()
 	r.startReconciler()
 	r.startBGP()
 	r.serveLastApplied()
 	r.startControl()
+	return nil
 }
 
 func (r *run) prepareKernel() {
@@ -148,16 +155,24 @@ func (r *run) prepareKernel() {
 func (r *run) startData(p *tasks.Group, name string, work func(context.Context) error) {
 	p.Go(name, func() {
 		if err := work(p.Context()); err != nil {
+			r.logger.Error("a part of the data plane has failed", "part", name, "error", err)
 			r.fail(fmt.Errorf("%s: %w", name, err))
 		}
 	})
 }
 
-func (r *run) startProxy() {
+// startProxy returns when the proxy can serve, or with the reason why it cannot.
+func (r *run) startProxy() error {
 	r.startData(r.proxyGroup, "proxy", r.proxy.Run)
+	limit, cancel := context.WithTimeoutCause(r.base, startLimit, errSlowStart)
+	defer cancel()
+	if err := r.proxy.Started(limit); err != nil {
+		return fmt.Errorf("start the proxy: %w", err)
+	}
 	r.startData(r.proxyGroup, "mandates", r.mandates.Run)
 	r.startData(r.proxyGroup, "traces", r.sendTraces) // after an upgrade, this process still has requests
 	r.answerProcesses()
+	return checkDescriptors()
 }
 
 func (r *run) startReconciler() {

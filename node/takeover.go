@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,14 +54,21 @@ func (r *run) takeOver(ctx context.Context) (err error) {
 	old := r.predecessor()
 	memory.Share()
 	defer memory.Keep()
+	// No step may wait for a part that has failed.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.failed, cancel)()
 	defer func() {
 		if err != nil {
+			err = cmp.Or(context.Cause(r.failed), err)
 			r.giveBack(err)
 		}
 		_ = old.Close()
 	}()
 	r.ports.Pause() // The filter belongs to the old process for as long as that can take everything back.
-	r.startProxy()
+	if err := r.startProxy(); err != nil {
+		return err
+	}
 	if err := r.warm(ctx); err != nil {
 		return err
 	}
@@ -113,7 +121,9 @@ func (r *run) takeOver(ctx context.Context) (err error) {
 	select {
 	case <-r.speaker.Watching():
 	case <-ctx.Done():
-		return ctx.Err()
+	}
+	if err := cmp.Or(r.failed.Err(), ctx.Err()); err != nil {
+		return err
 	}
 	r.ports.Resume()
 	// Do this before whoever asked for the upgrade gets the answer, since the next request is
@@ -144,7 +154,7 @@ func (r *run) giveBack(why error) {
 // refuse tells the old process, if there is one, why this one cannot take over.
 func (n *Node) refuse(why error) {
 	if old := n.predecessor(); old != nil {
-		_ = old.Send(handover.Message{Kind: handover.Failed, Error: why.Error()}) // it may have ended
+		_ = old.Send(handover.Message{Kind: handover.Failed, Error: adviseDescriptors(why).Error()}) // it may have ended
 	}
 }
 

@@ -51,6 +51,10 @@ func succeedAs(role string) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 99
 	}
+	if free, short := strings.CutPrefix(role, withDescriptors); short {
+		leaveDescriptors(free)
+		role = "well"
+	}
 	if role == "well" {
 		logger := slog.New(slog.DiscardHandler)
 		if os.Getenv(envLogs) != "" {

@@ -18,7 +18,7 @@ import (
 
 // forwarders carry the traffic of all listeners.
 type forwarders struct {
-	started chan struct{} // closed when Run has set the next four fields
+	started chan struct{} // closed when Run has set the next four fields, and the event loops run
 	http    *l7.Server
 	tcp     *l4.Forwarder // uses the event loops of http
 	udp     *l4.Datagrams

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,6 +102,7 @@ type Proxy struct {
 
 	changes chan struct{}
 	stopped chan struct{} // closed when Run begins to shut down
+	failure error         // why Run has failed; set before stopped is closed
 
 	// turn is a lock for changes to the served configuration: Apply, BeginDrain,
 	// FinishDrain and the end of Run hold it. The lock is held while the channel
@@ -184,8 +186,12 @@ func (p *Proxy) Run(ctx context.Context) error {
 	cores.MakeRoom()
 	http, err := l7.New(p.log, l7.Options{Loops: p.opts.Loops, Engine: p.opts.Engine, AccessLog: p.opts.AccessLog, Node: p.opts.Node})
 	if err != nil {
+		p.failure = err
 		close(p.stopped)
-		return fmt.Errorf("start the proxy: %w", err)
+		return err
+	}
+	if engine, refused := http.Engine(); refused != nil {
+		p.log.Warn("io_uring cannot be used, so another engine serves the traffic", "engine", engine, "error", refused)
 	}
 	p.forwarders.http = http
 	p.forwarders.tcp = l4.New(p.log, p.opts.AccessLog, http.Loops())
@@ -216,12 +222,14 @@ func (p *Proxy) Run(ctx context.Context) error {
 		// their last lines.
 		defer func() { cancelLog(); <-written }()
 	}
-	close(p.forwarders.started)
+	if http.Started() {
+		close(p.forwarders.started)
+	}
 
 	select {
 	case <-ctx.Done():
-	case err = <-loops:
-		loops <- err
+	case p.failure = <-loops:
+		loops <- p.failure
 	}
 	p.turn <- struct{}{}
 	close(p.stopped)
@@ -237,11 +245,26 @@ func (p *Proxy) Run(ctx context.Context) error {
 	p.forwarders.quic.Close()
 	cancel()
 	if err = <-loops; err != nil {
-		err = fmt.Errorf("proxy event loop: %w", err)
+		err = fmt.Errorf("event loop: %w", err)
 	}
 	group.Wait()
 	p.updater.Wait()
 	return err
+}
+
+// Started waits until all event loops run. If Run fails or ends first, the error says why.
+func (p *Proxy) Started(ctx context.Context) error {
+	select {
+	case <-p.forwarders.started:
+	case <-p.stopped:
+	case <-ctx.Done():
+	}
+	select {
+	case <-p.stopped:
+		return cmp.Or(p.failure, ErrStopped)
+	default:
+		return context.Cause(ctx)
+	}
 }
 
 // take waits for the lock p.turn, which allows its holder to change the served

@@ -116,9 +116,10 @@ func (t *Proxy) Run(ctx context.Context) error {
 	}
 	t.proxy.SetMandates(alone)
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	var group sync.WaitGroup
 	defer group.Wait()
+	// The proxy may fail before ctx ends, and the other goroutines must then end too.
+	defer cancel()
 	group.Go(func() { _ = t.names.Run(ctx) }) // it ends with ctx alone
 	group.Go(func() {
 		for {
@@ -138,6 +139,9 @@ func (t *Proxy) Run(ctx context.Context) error {
 // Start applies the configuration. Run must be running. Start returns when the servers have been
 // checked, with the place of each listener.
 func (t *Proxy) Start(ctx context.Context) ([]Listener, error) {
+	if err := t.proxy.Started(ctx); err != nil {
+		return nil, err
+	}
 	t.names.Follow(discovery.QuestionsOf(t.config))
 	patience, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
