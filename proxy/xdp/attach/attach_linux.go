@@ -14,6 +14,8 @@ import (
 	"github.com/cilium/ebpf"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/pharos-lb/pharos/proxy/xdp/loader"
 )
 
 // Filter attaches one program to interfaces. Programs with a lower Priority process a
@@ -176,16 +178,25 @@ func Missing(err error) bool {
 	return errors.As(err, &gone) || errors.Is(err, unix.ENODEV)
 }
 
-// ErrForbidden means that the process may not load any program.
-var ErrForbidden = errors.New("the kernel does not let this process load programs: it needs the capabilities CAP_NET_ADMIN and CAP_BPF")
+// ErrForbidden means that the process lacks a privilege to load a program.
+var ErrForbidden = errors.New("the kernel does not let this process load programs: it needs the capabilities CAP_NET_ADMIN and CAP_BPF, " +
+	"and CAP_PERFMON or the eBPF loader (" + loader.EnvSocket + ")")
 
 // Refusal explains to an operator why the kernel has not loaded a program.
 func Refusal(err error) error {
 	// Both the verifier and a security module such as SELinux answer with EACCES. Only the verifier writes a log.
 	var verifier *ebpf.VerifierError
 	unsafe := errors.Is(err, unix.EACCES) && errors.As(err, &verifier) && len(verifier.Log) > 0
-	if errors.Is(err, os.ErrPermission) && !unsafe {
+	if errors.Is(err, os.ErrPermission) && (!unsafe || !hasPerfmon()) {
 		return fmt.Errorf("%w: %w", ErrForbidden, err)
 	}
 	return fmt.Errorf("the kernel rejects the BPF program (Linux 6.1 or later accepts it): %w", err)
+}
+
+// hasPerfmon reports whether the process has CAP_PERFMON or CAP_SYS_ADMIN. Without them, the verifier has stricter rules.
+func hasPerfmon() bool {
+	var sets [2]unix.CapUserData
+	_ = unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0]) // It fails only for another process.
+	effective := uint64(sets[1].Effective)<<32 | uint64(sets[0].Effective)
+	return effective&(1<<unix.CAP_PERFMON|1<<unix.CAP_SYS_ADMIN) != 0
 }

@@ -3,18 +3,19 @@ package attach
 import (
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/cilium/ebpf"
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
+
+	"github.com/pharos-lb/pharos/proxy/xdp/loader"
 )
 
 // Driver attaches a program to the drivers of interfaces (native XDP), where it processes
 // frames before the kernel does. An interface has room for only one program of any application.
-// Like that of a Filter, the program stays attached after the process has ended. CAP_SYS_ADMIN
-// is required to distinguish it from programs of other applications.
+// Like that of a Filter, the program stays attached after the process has ended. The loader, or
+// CAP_SYS_ADMIN, is required to distinguish it from programs of other applications.
 type Driver struct {
 	Name   string // name of the program
 	Kernel *netlink.Handle
@@ -27,8 +28,8 @@ func (d Driver) Attach(device string, program int) error {
 	if err != nil {
 		return fmt.Errorf("interface %s: %w", device, err)
 	}
-	if _, err := ebpf.ProgramGetNextID(0); errors.Is(err, os.ErrPermission) {
-		return errors.New("it needs CAP_SYS_ADMIN: without it, the next process could not take over")
+	if !loader.InUse() && !loader.Privileged() {
+		return errors.New("it needs the eBPF loader or CAP_SYS_ADMIN: otherwise, the next process could not take over")
 	}
 	if _, err := d.owned(link); err != nil {
 		return err
@@ -57,12 +58,11 @@ func (d Driver) owned(link netlink.Link) (id int, err error) {
 	if x == nil || !x.Attached {
 		return 0, nil
 	}
-	if p, err := ebpf.NewProgramFromID(ebpf.ProgramID(x.ProgId)); err == nil {
-		info, err := p.Info()
-		_ = p.Close()
-		if err == nil && info.Name == d.Name {
-			return int(x.ProgId), nil
-		}
+	switch name, err := loader.ProgramName(ebpf.ProgramID(x.ProgId)); {
+	case err != nil:
+		return 0, fmt.Errorf("interface %s: identify its XDP program %d: %w", link.Attrs().Name, x.ProgId, err)
+	case name == d.Name:
+		return int(x.ProgId), nil
 	}
 	return 0, fmt.Errorf("interface %s already has the XDP program %d of other software, and can have only one", link.Attrs().Name, x.ProgId)
 }

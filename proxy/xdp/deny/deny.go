@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/cilium/ebpf"
-	"github.com/cilium/ebpf/rlimit"
 	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/proxy/xdp/attach"
+	"github.com/pharos-lb/pharos/proxy/xdp/loader"
 	"github.com/pharos-lb/pharos/proxy/xdp/testpacket"
 )
 
@@ -41,13 +41,27 @@ type Dropper struct {
 	boot    time.Time // The kernel's entries assume that the monotonic clock began at this time of the wall clock.
 }
 
+// Object returns the program for package loader.
+func Object() loader.Object { return loader.Object{Name: "deny", ELF: _DenyBytes, Create: create} }
+
+func create(loader.Options) (*ebpf.Collection, error) {
+	spec, err := loadDeny()
+	if err != nil {
+		return nil, err
+	}
+	c, err := ebpf.NewCollection(spec)
+	if err != nil {
+		return nil, attach.Refusal(err)
+	}
+	return c, nil
+}
+
 // New loads the program into the kernel and tries it out. It is on no interface yet. The error says
 // why this kernel or process cannot drop packets.
 func New() (*Dropper, error) {
-	_ = rlimit.RemoveMemlock() // if this fails and matters, loading the program reports the problem
 	d := &Dropper{vips: map[denyAddress]bool{}, denied: newTable()}
-	if err := loadDenyObjects(&d.objects, nil); err != nil {
-		return nil, attach.Refusal(err)
+	if err := Object().Load(loader.Options{}, &d.objects.denyPrograms, &d.objects.denyMaps); err != nil {
+		return nil, err
 	}
 	info, err := d.objects.PharosDeny.Info()
 	if err == nil {

@@ -5,16 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"time"
 	"unsafe"
 
 	"github.com/cilium/ebpf"
-	"github.com/cilium/ebpf/rlimit"
 	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/proxy/xdp/attach"
 	"github.com/pharos-lb/pharos/proxy/xdp/kerneltypes"
+	"github.com/pharos-lb/pharos/proxy/xdp/loader"
 )
 
 // ErrUnsupported means that the kernel or the process does not support steering. The
@@ -41,24 +40,14 @@ type program struct {
 
 // load loads the program into the kernel. The error wraps ErrUnsupported.
 func load() (*program, error) {
-	if err := rlimit.RemoveMemlock(); err != nil && !errors.Is(err, os.ErrPermission) {
-		return nil, fmt.Errorf("%w: lift the limit of locked memory: %w", ErrUnsupported, err)
-	}
 	p := &program{vips: map[netip.Addr]bool{}, members: map[netip.Addr]uint32{}, quic: map[netip.AddrPort]bool{}}
-	spec, err := loadSteer()
-	if err != nil {
-		return nil, err
-	}
-	cpus, err := ebpf.PossibleCPU()
-	if err != nil {
-		return nil, err
-	}
-	spec.Maps["counts"].MaxEntries = uint32(cpus)
-	if p.blind = spec.LoadAndAssign(&p.objects, &ebpf.CollectionOptions{Cache: kerneltypes.Cache()}); p.blind != nil {
-		err = p.loadBlind(spec)
+	err := p.load(Object())
+	if err != nil && !errors.Is(err, loader.ErrUnavailable) {
+		p.blind = err
+		err = p.load(BlindObject())
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrUnsupported, attach.Refusal(err))
+		return nil, fmt.Errorf("%w: %w", ErrUnsupported, err)
 	}
 	info, err := p.objects.Steer.Info()
 	if err == nil {
@@ -77,13 +66,43 @@ func load() (*program, error) {
 	return p, nil
 }
 
-// loadBlind loads the program without the part that reads the kernel's sockets.
-func (p *program) loadBlind(spec *ebpf.CollectionSpec) error {
-	if err := spec.Variables["reads_sockets"].Set(uint32(0)); err != nil {
-		return err
+func (p *program) load(o loader.Object) error {
+	return o.Load(loader.Options{}, &p.objects.steerPrograms, &p.objects.steerMaps)
+}
+
+// Object returns the program for package loader.
+func Object() loader.Object { return object("steer", true) }
+
+// BlindObject returns the program without the part that reads the kernel's sockets.
+func BlindObject() loader.Object { return object("steer-blind", false) }
+
+func object(name string, readsSockets bool) loader.Object {
+	return loader.Object{Name: name, ELF: _SteerBytes, Create: func(loader.Options) (*ebpf.Collection, error) { return create(readsSockets) }}
+}
+
+func create(readsSockets bool) (*ebpf.Collection, error) {
+	spec, err := loadSteer()
+	if err != nil {
+		return nil, err
 	}
-	// The kernel may have no BTF. The program's own types are enough for code that never runs.
-	return spec.LoadAndAssign(&p.objects, &ebpf.CollectionOptions{Programs: ebpf.ProgramOptions{KernelTypes: spec.Types}})
+	cpus, err := ebpf.PossibleCPU()
+	if err != nil {
+		return nil, err
+	}
+	spec.Maps["counts"].MaxEntries = uint32(cpus)
+	options := ebpf.CollectionOptions{Cache: kerneltypes.Cache()}
+	if !readsSockets {
+		if err := spec.Variables["reads_sockets"].Set(uint32(0)); err != nil {
+			return nil, err
+		}
+		// The kernel may have no BTF. The program's own types are enough for code that never runs.
+		options = ebpf.CollectionOptions{Programs: ebpf.ProgramOptions{KernelTypes: spec.Types}}
+	}
+	c, err := ebpf.NewCollectionWithOptions(spec, options)
+	if err != nil {
+		return nil, attach.Refusal(err)
+	}
+	return c, nil
 }
 
 func (p *program) fd() int { return p.objects.Steer.FD() }

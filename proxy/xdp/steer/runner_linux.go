@@ -78,7 +78,7 @@ func (r *runner) carryOut(t Table) error {
 		}
 		if r.program.blind != nil {
 			r.logger.Warn("steering cannot read sockets in TIME-WAIT, so a moved connection can hang if its client has used the port a minute before; "+
-				"it needs a kernel with BTF, and CAP_PERFMON or CAP_SYS_ADMIN", "reason", r.program.blind)
+				"it needs a kernel with BTF", "reason", r.program.blind)
 		}
 		r.reach = map[netip.Addr]reach{}
 	}

@@ -71,12 +71,8 @@ func TestASocketInTimeWaitTakesNoNewConnection(t *testing.T) {
 // A kernel without BTF does not let the program read its sockets. The program must work there, too.
 func TestTheProgramLoadsWithoutReadingSockets(t *testing.T) {
 	xdptest.NeedRoot(t)
-	spec, err := loadSteer()
-	if err != nil {
-		t.Fatal(err)
-	}
 	var p program
-	if err := p.loadBlind(spec); err != nil {
+	if err := p.load(BlindObject()); err != nil {
 		t.Fatal(err)
 	}
 	defer p.close()

@@ -15,5 +15,6 @@ func (h nodeHome) commands(o *cli.Options) []*cobra.Command {
 	return []*cobra.Command{
 		newInitCommand(o, h), newJoinCommand(o, h), newMemberCommand(o), newRecoverCommand(o), newBackupCommand(o, h), newRestoreCommand(o, h),
 		newServeCommand(&o.Dir), newUpgradeCommand(o), newDrainCommand(o), newUndrainCommand(o), newDecapCommand(),
+		newLoadBPFCommand(),
 	}
 }
