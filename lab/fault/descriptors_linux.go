@@ -10,8 +10,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/pharos-lb/pharos/lab/wait"
 	"golang.org/x/sys/unix"
+
+	"github.com/pharos-lb/pharos/lab/subprocess"
+	"github.com/pharos-lb/pharos/lab/wait"
 )
 
 // Descriptors takes nearly all free file descriptors from a process, as in a process that
@@ -21,9 +23,10 @@ type Descriptors struct {
 	Name string // for errors: "pharos serve of n2"
 	Pid  func() (int, error)
 
-	pid    int
-	before unix.Rlimit
-	stop   func()
+	pid      int
+	uid, gid uint32 // of the process
+	before   unix.Rlimit
+	stop     func()
 }
 
 // leftOpen is the number of connections that are opened and not used.
@@ -64,20 +67,40 @@ func (d *Descriptors) WithFailsafe() Injector {
 		if err := d.remember(); err != nil {
 			return nil, err
 		}
-		return exec.CommandContext(ctx, "prlimit", "--pid", strconv.Itoa(d.pid), fmt.Sprintf("--nofile=%d:%d", d.before.Cur, d.before.Max)), nil
+		return exec.CommandContext(ctx, "setpriv", fmt.Sprint("--ruid=", d.uid), fmt.Sprint("--rgid=", d.gid), "--keep-groups",
+			"prlimit", "--pid", strconv.Itoa(d.pid), fmt.Sprintf("--nofile=%d:%d", d.before.Cur, d.before.Max)), nil
 	}}
 }
 
 func (d *Descriptors) remember() error {
 	pid, err := d.Pid()
+	var owner unix.Stat_t
 	if err == nil {
-		err = unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &d.before)
+		err = unix.Stat(fmt.Sprintf("/proc/%d", pid), &owner)
+	}
+	if err == nil {
+		d.uid, d.gid = owner.Uid, owner.Gid
+		err = d.prlimit(pid, nil, &d.before)
 	}
 	if err != nil {
 		return fmt.Errorf("read the file descriptor limit of %s: %w", d.Name, err)
 	}
 	d.pid = pid
 	return nil
+}
+
+// prlimit acts as the user of the process. Root would need CAP_SYS_RESOURCE, which it lacks in most containers.
+func (d *Descriptors) prlimit(pid int, limit, before *unix.Rlimit) error {
+	const unchanged = ^uintptr(0)
+	return subprocess.OnSpareThread(func() error {
+		if _, _, errno := unix.RawSyscall(unix.SYS_SETRESGID, uintptr(d.gid), unchanged, unchanged); errno != 0 {
+			return errno
+		}
+		if _, _, errno := unix.RawSyscall(unix.SYS_SETRESUID, uintptr(d.uid), unchanged, unchanged); errno != 0 {
+			return errno
+		}
+		return unix.Prlimit(pid, unix.RLIMIT_NOFILE, limit, before)
+	})
 }
 
 // Inject implements Injector.
@@ -133,7 +156,7 @@ func (d *Descriptors) Revert(context.Context) (Moment, error) {
 }
 
 func (d *Descriptors) set(limit unix.Rlimit) (Moment, error) {
-	m, err := timed(func() error { return unix.Prlimit(d.pid, unix.RLIMIT_NOFILE, &limit, nil) })
+	m, err := timed(func() error { return d.prlimit(d.pid, &limit, nil) })
 	if err != nil && err != unix.ESRCH {
 		err = fmt.Errorf("set the file descriptor limit of %s to %d: %w", d.Name, limit.Cur, err)
 	}

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 
 	"golang.org/x/sys/unix"
 
@@ -78,22 +77,10 @@ func (l *Lab) Within(node string, do func() error) error {
 		return fmt.Errorf("lab %s: enter %s: %w", l.state.Name, node, err)
 	}
 	defer there.Close()
-	result := make(chan error, 1)
-	go func() {
-		runtime.LockOSThread()
-		// The main thread must stay where it is: its namespace counts as that of the process,
-		// which Down would kill. While this goroutine holds it, the next one gets another thread.
-		if unix.Gettid() == unix.Getpid() {
-			defer runtime.UnlockOSThread()
-			result <- l.Within(node, do)
-			return
-		}
-		// The thread stays locked, so it ends with the goroutine.
+	return subprocess.OnSpareThread(func() error {
 		if err := unix.Setns(int(there.Fd()), unix.CLONE_NEWNET); err != nil {
-			result <- fmt.Errorf("lab %s: enter %s: %w", l.state.Name, node, err)
-			return
+			return fmt.Errorf("lab %s: enter %s: %w", l.state.Name, node, err)
 		}
-		result <- do()
-	}()
-	return <-result
+		return do()
+	})
 }
