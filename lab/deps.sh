@@ -44,7 +44,7 @@ go) # Tests build programs themselves: pebble, which is a tool in go.mod, and th
 	fi
 	;;
 generate) # Generated files depend on the versions of their compilers, so these are Debian 12's.
-	packages=(protobuf-compiler libprotobuf-dev clang-14 llvm-14 libbpf-dev libc6-dev)
+	packages=(protobuf-compiler libprotobuf-dev clang-14 llvm-14 libbpf-dev libc6-dev systemd)
 	installed "${packages[@]}" || install "${packages[@]}"
 	;;
 test)

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -16,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pharos-lb/pharos/lab/confine"
 	"github.com/pharos-lb/pharos/lab/peers"
 )
 
@@ -47,7 +49,7 @@ func newBox(o Options) (*box, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := os.Chmod(dir, 0o711); err != nil { // #nosec G302 -- Pharos reads static files as the user nobody
+	if err := os.Chmod(dir, 0o711); err != nil { // #nosec G302 -- Pharos does not run as root
 		return nil, errors.Join(err, os.Remove(dir))
 	}
 	b := &box{o: o, dir: dir, vip: vip, control: "127.0.0.1", valve: new(valve)}
@@ -84,9 +86,10 @@ func (b *box) file(name, text string) (string, error) {
 
 // Process is a running program.
 type Process struct {
-	cmd  *exec.Cmd
-	log  string
-	done chan struct{}
+	cmd    *exec.Cmd
+	log    string
+	done   chan struct{}
+	loader *Process // loads the eBPF programs of a Pharos node; nil for other programs
 }
 
 // start starts a program on the given cores, with its output in a file.
@@ -96,6 +99,42 @@ func (b *box) start(name, cores, program string, args ...string) (*Process, erro
 
 // Start starts a program, with its output in a file with this name in a directory.
 func Start(dir, name string, argv ...string) (*Process, error) {
+	return launch(dir, name, argv, (*exec.Cmd).Start)
+}
+
+// StartNode starts the Pharos node of the directory state under the package's systemd unit. The node's command line
+// follows that of a wrapper, if there is one. Its output is in a file with this name in dir.
+func StartNode(dir, name, binary, state string, wrapper ...string) (*Process, error) {
+	unit, err := confine.Packaged()
+	if err != nil {
+		return nil, err
+	}
+	files := confine.Files{Program: binary, State: state}
+	socket := filepath.Join(state+".loader", "bpf.sock")
+	argv, err := unit.Loader(binary, socket)
+	if err != nil {
+		return nil, err
+	}
+	var loader *Process
+	if argv != nil {
+		files.Loader = socket
+		if loader, err = Start(dir, name+"-loader", argv...); err != nil {
+			return nil, err
+		}
+	}
+	argv = slices.Concat(wrapper, []string{binary, "serve", "--dir", state})
+	p, err := launch(dir, name, argv, func(cmd *exec.Cmd) error { return unit.Start(cmd, files) })
+	if err != nil {
+		if loader != nil {
+			loader.End()
+		}
+		return nil, err
+	}
+	p.loader = loader
+	return p, nil
+}
+
+func launch(dir, name string, argv []string, start func(*exec.Cmd) error) (*Process, error) {
 	log, err := os.Create(filepath.Join(dir, name+".log"))
 	if err != nil {
 		return nil, err
@@ -104,7 +143,7 @@ func Start(dir, name string, argv ...string) (*Process, error) {
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Stdout, cmd.Stderr, cmd.Dir = log, log, dir
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := cmd.Start(); err != nil {
+	if err := start(cmd); err != nil {
 		return nil, fmt.Errorf("start %s: %w", name, err)
 	}
 	p := &Process{cmd: cmd, log: log.Name(), done: make(chan struct{})}
@@ -127,6 +166,9 @@ func (p *Process) End() {
 	}
 	_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
 	<-p.done
+	if p.loader != nil {
+		p.loader.End()
+	}
 }
 
 // Listening waits until a program accepts connections at an address.
@@ -168,7 +210,7 @@ func (p *Process) cpu() (time.Duration, error) {
 		sum += t
 	}
 	if sum == 0 {
-		return 0, fmt.Errorf("no process of %s is running: %s", p.cmd.Path, p.Said())
+		return 0, fmt.Errorf("no process of %s is running: %s", filepath.Base(p.log), p.Said())
 	}
 	return sum, nil
 }

@@ -8,6 +8,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 $GO build -o "$work/pharos" ./cmd/pharos
+chmod 1777 "$work" # The nodes write their profiles as the unit's user.
 PHAROS_CPU_PROFILES=$work bin/pharos-bench proxy --pharos "$work/pharos" --beside "$work/pharos" --rounds 1 --duration 5s --case "$cases"
 # The time in system calls would make all other code look unimportant.
 (cd "$work" && $GO tool pprof -proto -symbolize=none -ignore Syscall6 pharos ./*.pprof >merged)

@@ -238,7 +238,7 @@ func (b *box) node(ctx context.Context, binary, cores, keys string) (p *Process,
 
 // serve starts the node in a directory.
 func (b *box) serve(ctx context.Context, binary, cores, dir string) (*Process, error) {
-	p, err := b.start("pharos-"+b.control, cores, binary, "serve", "--dir", dir)
+	p, err := StartNode(b.dir, "pharos-"+b.control, binary, dir, "taskset", "-c", cores)
 	if err != nil {
 		return nil, err
 	}

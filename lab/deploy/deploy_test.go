@@ -53,7 +53,7 @@ func standIn(command string, args []string) error {
 	}
 	member := func() error { return os.WriteFile(filepath.Join(dir, nodeFile), []byte(flag("--name")), 0o600) }
 	switch command {
-	case "lab":
+	case "lab", "load-bpf":
 		return wait()
 	case "init":
 		return errors.Join(member(), newToken())
@@ -129,6 +129,9 @@ func labForTest(t *testing.T, suffix string) *netns.Lab {
 	lab, err := netns.Up(t.Context(), netns.Config{Name: name, Bundle: bundle, Binary: binary})
 	if err != nil {
 		t.Fatal(err)
+	}
+	if err := os.Chmod(filepath.Dir(lab.NodeDir("n1")), 0o777); err != nil { // The stand-in's nodes write there, and are not root.
+		t.Error(err)
 	}
 	t.Cleanup(func() {
 		if err := netns.Down(context.Background(), name); err != nil {

@@ -120,7 +120,7 @@ func build(t *testing.T, race bool) string {
 	if bin := os.Getenv(given); bin != "" {
 		return bin
 	}
-	bin := filepath.Join(t.TempDir(), "pharos")
+	bin := filepath.Join(publicDir(t), "pharos")
 	cmd := exec.Command("go", "build", "-trimpath", fmt.Sprint("-race=", race), "-ldflags=-w", "-o", bin, "github.com/pharos-lb/pharos/cmd/pharos")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED="+cgo)
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -385,10 +385,20 @@ func (s *testbed) showLogs() {
 	}
 }
 
+// publicDir is t.TempDir for files that nodes use, which do not run as root.
+func publicDir(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755)); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
 // write puts a file where the lab's machines find it.
 func (s *testbed) write(name, contents string) string {
 	s.t.Helper()
-	path := filepath.Join(s.t.TempDir(), name)
+	path := filepath.Join(publicDir(s.t), name)
 	if err := os.WriteFile(path, []byte(contents), 0o644); err != nil {
 		s.t.Fatal(err)
 	}

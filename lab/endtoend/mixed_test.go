@@ -234,11 +234,16 @@ func (s rolling) shown(change string, command ...string) {
 	}
 }
 
-// install replaces the program that nodes start with, as a package would.
+// install replaces the program and the unit that nodes start with, as a package would.
 func (s rolling) install(binary string) {
 	s.t.Helper()
 	link := filepath.Join(s.lab.Dir(), "bin", "pharos")
 	if err := errors.Join(os.Remove(link), os.Symlink(binary, link)); err != nil {
+		s.t.Fatal(err)
+	}
+	if binary != s.binary {
+		s.usePreviousUnit()
+	} else if err := os.RemoveAll(s.lab.UnitFile()); err != nil {
 		s.t.Fatal(err)
 	}
 }

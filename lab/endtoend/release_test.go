@@ -73,7 +73,7 @@ func buildLater(t *testing.T) (binary string) {
 // has in its cache.
 func buildIn(t *testing.T, source string, flags ...string) (binary string) {
 	t.Helper()
-	binary = filepath.Join(t.TempDir(), "pharos")
+	binary = filepath.Join(publicDir(t), "pharos")
 	if linkcache := os.Getenv("PHAROS_LINKCACHE"); linkcache != "" {
 		flags = append(flags, "-toolexec", linkcache)
 	}
@@ -95,7 +95,19 @@ func repository(t *testing.T) string {
 	return filepath.Dir(strings.TrimSpace(string(mod)))
 }
 
-// bringUpOf is bringUp with nodes of another build, which is also the pharos in the
+// usePreviousUnit lets nodes start under the systemd unit of the previous release.
+func (s *testbed) usePreviousUnit() {
+	s.t.Helper()
+	unit := s.run("git", "show", previousRelease+":cmd/pharos/packaging/pharos.service")
+	if unit.code != 0 {
+		s.t.Fatalf("take the previous release's unit from the git history: %s", unit.stderr)
+	}
+	if err := os.WriteFile(s.lab.UnitFile(), []byte(unit.stdout), 0o644); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// bringUpOf is bringUp with nodes of the previous release, under its unit. Its binary is also the pharos in the
 // machines' PATH.
 func bringUpOf(t *testing.T, name, topology, binary string) *testbed {
 	t.Helper()
@@ -108,6 +120,7 @@ func bringUpOf(t *testing.T, name, topology, binary string) *testbed {
 	if s.lab, err = netns.Up(t.Context(), netns.Config{Name: s.name, Bundle: bundle, Binary: binary}); err != nil {
 		t.Fatal(err)
 	}
+	s.usePreviousUnit()
 	if err := deploy.Cluster(t.Context(), s.lab, nil); err != nil {
 		t.Fatal(err)
 	}

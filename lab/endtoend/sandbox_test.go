@@ -54,7 +54,7 @@ func sandboxed(t *testing.T, test func()) {
 	cmd := exec.Command("unshare", "--mount", "--net", "--uts", "--ipc", "--pid", "--mount-proc", "--kill-child", "sh", "-c", sandboxScript, "sh",
 		self, "-test.v", "-test.run=^"+t.Name()+"$", "-test.timeout="+flag.Lookup("test.timeout").Value.String())
 	cmd.Env = []string{
-		"PATH=/run/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/run/home", "TMPDIR=" + t.TempDir(),
+		"PATH=/run/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/run/home", "TMPDIR=" + publicDir(t),
 		"PHAROS_BIN=" + build(t, false), "PHAROS_ROUTER_FROM=" + routerFrom(), "PHAROS_CURL_FROM=" + curlFrom(),
 		"PHAROS_REQUIRE_ROOT=" + os.Getenv("PHAROS_REQUIRE_ROOT"),
 	}

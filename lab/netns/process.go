@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -14,17 +15,16 @@ import (
 	"syscall"
 
 	"github.com/pharos-lb/pharos/lab/netns/procfs"
-	"github.com/pharos-lb/pharos/lab/subprocess"
 	"github.com/pharos-lb/pharos/lab/topo"
 )
 
 // mainProcess is the name of the process that a node's cmd describes.
 const mainProcess = "main"
 
-// spawnScript starts a command in a new session, appends its output to the file $0, and
+// spawnScript starts a command in a new session, with all its output on standard error, and
 // prints its process id. The shell ends at once, so that no parent is left that could fail to
 // wait for the process.
-const spawnScript = `setsid "$@" </dev/null >>"$0" 2>&1 & echo $!`
+const spawnScript = `setsid "$@" </dev/null >&2 & echo $!`
 
 // Process is one process that the lab started.
 type Process struct {
@@ -70,6 +70,9 @@ func (l *Lab) Start(ctx context.Context, node string) error {
 	if i < 0 {
 		return fmt.Errorf("lab %s: %s has no main process: its topology gives it no cmd", l.state.Name, node)
 	}
+	if n.Role == topo.RoleNode {
+		return l.startNode(ctx, n, programs[i])
+	}
 	return l.spawn(ctx, node, programs[i])
 }
 
@@ -94,7 +97,7 @@ func (l *Lab) Kill(ctx context.Context, node, name string) error {
 	})
 }
 
-// Processes returns all processes that the lab has started, sorted by node and name.
+// Processes returns all processes that the lab has started, except the nodes' eBPF loaders, sorted by node and name.
 func (l *Lab) Processes() ([]Process, error) {
 	entries, err := os.ReadDir(filepath.Join(l.Dir(), "pids"))
 	if err != nil {
@@ -103,7 +106,7 @@ func (l *Lab) Processes() ([]Process, error) {
 	var processes []Process
 	for _, e := range entries {
 		node, name, ok := strings.Cut(e.Name(), ".")
-		if !ok {
+		if !ok || name == loaderProcess {
 			continue
 		}
 		p, err := l.readProcess(node, name)
@@ -117,14 +120,18 @@ func (l *Lab) Processes() ([]Process, error) {
 }
 
 func (l *Lab) spawn(ctx context.Context, node string, p program) error {
-	fail := func(err error) error {
-		return fmt.Errorf("lab %s: start %s of %s: %w", l.state.Name, p.name, node, err)
-	}
 	p, err := l.inRoot(node, p)
 	if err != nil {
-		return fail(err)
+		return fmt.Errorf("lab %s: start %s of %s: %w", l.state.Name, p.name, node, err)
 	}
-	cmd := l.Command(ctx, node, p.argv...)
+	return l.detach(ctx, node, p.name, l.Command(ctx, node, p.argv...), (*exec.Cmd).Start)
+}
+
+// detach runs a command as a process of a node, independently of the caller. start starts the shell that does so.
+func (l *Lab) detach(ctx context.Context, node, name string, cmd *exec.Cmd, start func(*exec.Cmd) error) error {
+	fail := func(err error) error {
+		return fmt.Errorf("lab %s: start %s of %s: %w", l.state.Name, name, node, err)
+	}
 	if cmd.Err != nil {
 		return fail(cmd.Err)
 	}
@@ -132,26 +139,36 @@ func (l *Lab) spawn(ctx context.Context, node string, p program) error {
 	if err != nil {
 		return fail(err)
 	}
-	cmd.Args = append([]string{"sh", "-c", spawnScript, l.LogFile(node, p.name)}, cmd.Args...)
-	cmd.Path = shell
-	out, err := subprocess.Stdout(cmd)
+	log, err := os.OpenFile(l.LogFile(node, name), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
 		return fail(err)
 	}
-	pid, err := strconv.Atoi(strings.TrimSpace(string(out)))
+	defer log.Close()
+	var out strings.Builder
+	cmd.Args = append([]string{"sh", "-c", spawnScript, "sh"}, cmd.Args...)
+	cmd.Path = shell
+	cmd.Stdout = &out
+	cmd.Stderr = log
+	if err := start(cmd); err != nil {
+		return fail(err)
+	}
+	if err := cmd.Wait(); err != nil {
+		return fail(fmt.Errorf("%w: %s", err, l.LastWords(node, name)))
+	}
+	pid, err := strconv.Atoi(strings.TrimSpace(out.String()))
 	if err != nil {
 		return fail(fmt.Errorf("the shell gave no process id: %w", err))
 	}
 	started, err := procfs.StartTime(pid)
 	if err != nil {
-		return fail(fmt.Errorf("the process exited immediately; its last output: %s", l.LastWords(node, p.name)))
+		return fail(fmt.Errorf("the process exited immediately; its last output: %s", l.LastWords(node, name)))
 	}
-	file := filepath.Join(l.Dir(), "pids", node+"."+p.name)
+	file := filepath.Join(l.Dir(), "pids", node+"."+name)
 	if err := os.WriteFile(file, fmt.Appendf(nil, "%d %d\n", pid, started), 0o644); err != nil {
 		return fail(err)
 	}
 	if err := l.awaitInside(ctx, node, pid); err != nil {
-		return fail(fmt.Errorf("%w; its last output: %s", err, l.LastWords(node, p.name)))
+		return fail(fmt.Errorf("%w; its last output: %s", err, l.LastWords(node, name)))
 	}
 	return nil
 }

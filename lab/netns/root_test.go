@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	if len(os.Args) > 1 && (os.Args[1] == "lab" || os.Args[1] == "serve") {
+	if len(os.Args) > 1 && (os.Args[1] == "lab" || os.Args[1] == "serve" || os.Args[1] == "load-bpf") {
 		fmt.Println("PHAROS_DIR is", os.Getenv("PHAROS_DIR"))
 		ended := make(chan os.Signal, 1)
 		signal.Notify(ended, syscall.SIGTERM)

@@ -15,8 +15,11 @@ cp "$work/openapi.json" cluster/api/rest/openapi.json
 $GO run ./lab/presubmit/reference cluster/config cluster/config/everykey cluster/config/CONFIGURATION.md cluster/config/pharos.schema.json
 $GO run ./lab/presubmit/reference node/nodefile node/nodefile/testdata/example/pharos.yaml cmd/pharos/docs/node-file.md cmd/pharos/docs/node-file.json
 $GO generate ./proxy/xdp/...
+lab/confine/syscalls.sh >"$work/syscalls.txt"
+cp "$work/syscalls.txt" lab/confine/syscalls.txt
 
-if [ "${1:-}" = --check ] && ! git diff --exit-code --stat -- cluster/api/pharosv1 cluster/api/rest cluster/config/CONFIGURATION.md cluster/config/pharos.schema.json cmd/pharos/docs/node-file.md cmd/pharos/docs/node-file.json proxy/xdp; then
+if [ "${1:-}" = --check ] && ! git diff --exit-code --stat -- cluster/api/pharosv1 cluster/api/rest cluster/config/CONFIGURATION.md cluster/config/pharos.schema.json cmd/pharos/docs/node-file.md cmd/pharos/docs/node-file.json proxy/xdp \
+	lab/confine/syscalls.txt; then
 	echo "generated files differ from their source: commit what \`make generate\` wrote" >&2
 	exit 1
 fi

@@ -20,7 +20,7 @@ func mayImport() map[string][]string {
 		"vip":     nil,
 		"proxy":   nil,
 		"cluster": nil,
-		"lab":     {"cluster/api"},
+		"lab":     {"cluster/api", "cmd/pharos/packaging"},
 	}
 }
 

@@ -84,7 +84,7 @@ func pharos(dataplane, carried string) func(context.Context, *environment, *lane
 			if _, err := run("init", "--name", "n1", "--address", address); err != nil {
 				return err
 			}
-			if l.process, err = bench.Start(s.dir, l.name, s.o.Pharos, "serve", "--dir", dir); err != nil {
+			if l.process, err = bench.StartNode(s.dir, l.name, s.o.Pharos, dir); err != nil {
 				return err
 			}
 			if err := l.process.Listening(ctx, address+":7443"); err != nil {

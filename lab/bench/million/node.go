@@ -76,7 +76,7 @@ func startNode(ctx context.Context, o Options, dir string) (n *node, err error) 
 	if err := os.WriteFile(file, keys, 0o600); err != nil {
 		return nil, err
 	}
-	if n.process, err = bench.Start(dir, "pharos", n.binary, "serve", "--dir", n.dir); err != nil {
+	if n.process, err = bench.StartNode(dir, "pharos", n.binary, n.dir); err != nil {
 		return nil, err
 	}
 	for range 3 { // An emulated node may need longer to start than these calls wait.
