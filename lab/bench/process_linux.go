@@ -86,10 +86,10 @@ func (b *box) file(name, text string) (string, error) {
 
 // Process is a running program.
 type Process struct {
-	cmd    *exec.Cmd
-	log    string
-	done   chan struct{}
-	loader *Process // loads the eBPF programs of a Pharos node; nil for other programs
+	cmd      *exec.Cmd
+	log      string
+	done     chan struct{}
+	services []*Process // of a Pharos node
 }
 
 // start starts a program on the given cores, with its output in a file.
@@ -104,34 +104,47 @@ func Start(dir, name string, argv ...string) (*Process, error) {
 
 // StartNode starts the Pharos node of the directory state under the package's systemd unit. The node's command line
 // follows that of a wrapper, if there is one. Its output is in a file with this name in dir.
-func StartNode(dir, name, binary, state string, wrapper ...string) (*Process, error) {
+func StartNode(dir, name, binary, state string, wrapper ...string) (p *Process, err error) {
 	unit, err := confine.Packaged()
 	if err != nil {
 		return nil, err
 	}
-	files := confine.Files{Program: binary, State: state}
-	socket := filepath.Join(state+".loader", "bpf.sock")
-	argv, err := unit.Loader(binary, socket)
-	if err != nil {
-		return nil, err
-	}
-	var loader *Process
-	if argv != nil {
-		files.Loader = socket
-		if loader, err = Start(dir, name+"-loader", argv...); err != nil {
+	files := confine.Files{Program: binary, State: state, Sockets: state + ".sockets"}
+	var services []*Process
+	defer func() {
+		if err != nil {
+			endAll(services)
+		}
+	}()
+	for _, s := range unit.Services() {
+		argv, extra, err := unit.Command(s, files)
+		if err != nil {
 			return nil, err
 		}
-	}
-	argv = slices.Concat(wrapper, []string{binary, "serve", "--dir", state})
-	p, err := launch(dir, name, argv, func(cmd *exec.Cmd) error { return unit.Start(cmd, files) })
-	if err != nil {
-		if loader != nil {
-			loader.End()
+		for _, file := range extra {
+			defer file.Close()
 		}
+		service, err := launch(dir, name+"-"+s.Name, argv, func(cmd *exec.Cmd) error {
+			cmd.ExtraFiles = extra
+			return cmd.Start()
+		})
+		if err != nil {
+			return nil, err
+		}
+		services = append(services, service)
+	}
+	argv := slices.Concat(wrapper, []string{binary, "serve", "--dir", state})
+	if p, err = launch(dir, name, argv, func(cmd *exec.Cmd) error { return unit.Start(cmd, files) }); err != nil {
 		return nil, err
 	}
-	p.loader = loader
+	p.services = services
 	return p, nil
+}
+
+func endAll(processes []*Process) {
+	for _, p := range processes {
+		p.End()
+	}
 }
 
 func launch(dir, name string, argv []string, start func(*exec.Cmd) error) (*Process, error) {
@@ -166,9 +179,7 @@ func (p *Process) End() {
 	}
 	_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
 	<-p.done
-	if p.loader != nil {
-		p.loader.End()
-	}
+	endAll(p.services)
 }
 
 // Listening waits until a program accepts connections at an address.

@@ -16,7 +16,7 @@ import (
 type Files struct {
 	Program string // absolute path of the binary, or of a symbolic link to it
 	State   string // the node's directory, which is treated like the unit's StateDirectory
-	Loader  string // optional: the socket of the node's eBPF loader, see [Unit.Loader]
+	Sockets string // directory for the sockets of the unit's services
 	Fstab   string // optional: further mounts, in the format of fstab(5)
 }
 
@@ -45,8 +45,8 @@ func (f Files) prepare(uid int, stateMode fs.FileMode) error {
 		return err
 	}
 	paths := []string{f.State}
-	if f.Loader != "" {
-		paths = append(paths, filepath.Dir(f.Loader))
+	if _, err := os.Stat(f.Sockets); err == nil { // A unit without services has none.
+		paths = append(paths, f.Sockets)
 	}
 	for _, path := range []string{binary, f.Program} {
 		if dir := filepath.Dir(path); !closed(dir) {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,8 +25,8 @@ func (u *Unit) Start(cmd *exec.Cmd, files Files) error {
 	if err := u.wrap(cmd); err != nil {
 		return err
 	}
-	if files.Loader != "" {
-		cmd.Env = append(cmd.Env, loaderVariable+"="+files.Loader)
+	for _, s := range u.services {
+		cmd.Env = append(cmd.Env, s.variable+"="+s.socket(files))
 	}
 	network, err := os.Open("/proc/thread-self/ns/net")
 	if err != nil {
@@ -44,21 +43,6 @@ func (u *Unit) Start(cmd *exec.Cmd, files Files) error {
 		}
 		return cmd.Start()
 	})
-}
-
-const loaderVariable = "PHAROS_BPF_LOADER"
-
-// Loader returns the command that stands in for the unit that loads a node's eBPF programs, and creates the directory of its
-// socket. The caller runs it as root in the node's network, and passes the socket to Start. It is nil if the unit needs none.
-func (u *Unit) Loader(program, socket string) ([]string, error) {
-	if !u.loader {
-		return nil, nil
-	}
-	dir := filepath.Dir(socket)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, err
-	}
-	return []string{program, "load-bpf", "--listen", socket}, own(dir, u.uid())
 }
 
 // uid returns the ID of the user that the node runs as.

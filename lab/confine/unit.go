@@ -33,7 +33,7 @@ type Unit struct {
 	openFiles       unix.Rlimit
 	lockedMemory    unix.Rlimit // bytes
 	filter          filter
-	loader          bool // another unit loads the eBPF programs
+	services        []Service
 }
 
 // Packaged returns the unit of the package.
@@ -80,7 +80,7 @@ func (u *Unit) set(key, value string) (err error) {
 	case "NoNewPrivileges":
 		u.noNewPrivileges, err = parseBool(value)
 	case "Environment":
-		err = u.setEnvironment(value)
+		err = u.addEnvironment(value)
 	case "UMask":
 		_, err = fmt.Sscanf(value, "%o", &u.umask)
 	case "StateDirectoryMode":
@@ -103,19 +103,6 @@ func (u *Unit) set(key, value string) (err error) {
 		}
 	}
 	return err
-}
-
-func (u *Unit) setEnvironment(assignments string) error {
-	for assignment := range strings.FieldsSeq(assignments) {
-		switch name, _, _ := strings.Cut(assignment, "="); name {
-		case loaderVariable:
-			u.loader = true
-		case "PHAROS_PROGRAMS": // Without the unit for hooks and health check commands, the node runs them as its own user.
-		default:
-			return errUnsupported
-		}
-	}
-	return nil
 }
 
 // ignored lists the directives that do not concern the user, capabilities, limits or system calls of a static native program.

@@ -53,7 +53,7 @@ func standIn(command string, args []string) error {
 	}
 	member := func() error { return os.WriteFile(filepath.Join(dir, nodeFile), []byte(flag("--name")), 0o600) }
 	switch command {
-	case "lab", "load-bpf":
+	case "lab", "load-bpf", "run-programs":
 		return wait()
 	case "init":
 		return errors.Join(member(), newToken())

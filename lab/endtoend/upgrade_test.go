@@ -93,7 +93,7 @@ func TestUpgradesUnderLoad(t *testing.T) {
 
 // upgradesThatFail: the node carries on, and says why.
 func (s *testbed) upgradesThatFail(t *testing.T) {
-	dir := t.TempDir()
+	dir := publicDir(t)
 	script := func(name, text string) string {
 		path := filepath.Join(dir, name)
 		if err := os.WriteFile(path, []byte("#!/bin/sh\n"+text+"\n"), 0o755); err != nil {

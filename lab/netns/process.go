@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/pharos-lb/pharos/lab/confine"
 	"github.com/pharos-lb/pharos/lab/netns/procfs"
 	"github.com/pharos-lb/pharos/lab/topo"
 )
@@ -97,7 +98,7 @@ func (l *Lab) Kill(ctx context.Context, node, name string) error {
 	})
 }
 
-// Processes returns all processes that the lab has started, except the nodes' eBPF loaders, sorted by node and name.
+// Processes returns all processes that the lab has started, except the nodes' services, sorted by node and name.
 func (l *Lab) Processes() ([]Process, error) {
 	entries, err := os.ReadDir(filepath.Join(l.Dir(), "pids"))
 	if err != nil {
@@ -106,7 +107,7 @@ func (l *Lab) Processes() ([]Process, error) {
 	var processes []Process
 	for _, e := range entries {
 		node, name, ok := strings.Cut(e.Name(), ".")
-		if !ok || name == loaderProcess {
+		if !ok || confine.IsService(name) {
 			continue
 		}
 		p, err := l.readProcess(node, name)

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pharos-lb/pharos/lab/confine"
 	"github.com/pharos-lb/pharos/lab/topo"
 )
 
@@ -35,7 +36,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	if len(os.Args) > 1 && (os.Args[1] == "lab" || os.Args[1] == "serve" || os.Args[1] == "load-bpf") {
+	if len(os.Args) > 1 && (os.Args[1] == "lab" || os.Args[1] == "serve" || confine.IsService(os.Args[1])) {
 		fmt.Println("PHAROS_DIR is", os.Getenv("PHAROS_DIR"))
 		ended := make(chan os.Signal, 1)
 		signal.Notify(ended, syscall.SIGTERM)

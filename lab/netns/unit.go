@@ -13,9 +13,6 @@ import (
 	"github.com/pharos-lb/pharos/lab/topo"
 )
 
-// loaderProcess is the name of the process that loads a node's eBPF programs.
-const loaderProcess = "loader"
-
 // UnitFile returns the path of a file that, if it exists, replaces the package's systemd unit for the nodes that start from then on.
 func (l *Lab) UnitFile() string { return filepath.Join(l.Dir(), "pharos.service") }
 
@@ -36,9 +33,13 @@ func (l *Lab) startNode(ctx context.Context, n topo.Node, p program) error {
 	if err != nil {
 		return fmt.Errorf("lab %s: %s: %w", l.state.Name, l.UnitFile(), err)
 	}
-	files := confine.Files{Program: filepath.Join(l.Dir(), "bin", "pharos"), State: l.NodeDir(n.Name)}
-	if files.Loader, err = l.startLoader(ctx, n.Name, unit, files.Program); err != nil {
-		return err
+	files := confine.Files{
+		Program: filepath.Join(l.Dir(), "bin", "pharos"), State: l.NodeDir(n.Name), Sockets: filepath.Join(l.Dir(), "sockets", n.Name),
+	}
+	for _, s := range unit.Services() {
+		if err := l.startService(ctx, n.Name, unit, s, files); err != nil {
+			return err
+		}
 	}
 	if len(l.state.Mounts[n.Name]) > 0 {
 		files.Fstab = l.state.fstab(n.Name)
@@ -49,18 +50,19 @@ func (l *Lab) startNode(ctx context.Context, n topo.Node, p program) error {
 	})
 }
 
-// startLoader starts a node's eBPF loader unless it runs, and returns its socket. That is empty if the unit needs no loader.
-func (l *Lab) startLoader(ctx context.Context, node string, unit *confine.Unit, binary string) (socket string, err error) {
-	socket = filepath.Join(l.Dir(), "loaders", node, "bpf.sock")
-	argv, err := unit.Loader(binary, socket)
+// startService starts one of a node's services, unless it has outlived the node's last process.
+func (l *Lab) startService(ctx context.Context, node string, unit *confine.Unit, s confine.Service, files confine.Files) error {
+	if _, err := l.readProcess(node, s.Name); err == nil {
+		return nil
+	}
+	argv, extra, err := unit.Command(s, files)
 	if err != nil {
-		return "", fmt.Errorf("lab %s: prepare the eBPF loader of %s: %w", l.state.Name, node, err)
+		return fmt.Errorf("lab %s: start %s of %s: %w", l.state.Name, s.Name, node, err)
 	}
-	if argv == nil {
-		return "", nil
+	for _, file := range extra {
+		defer file.Close()
 	}
-	if _, err := l.readProcess(node, loaderProcess); err == nil {
-		return socket, nil
-	}
-	return socket, l.spawn(ctx, node, program{loaderProcess, argv})
+	cmd := l.Command(ctx, node, argv...)
+	cmd.ExtraFiles = extra
+	return l.detach(ctx, node, s.Name, cmd, (*exec.Cmd).Start)
 }

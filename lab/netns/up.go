@@ -121,7 +121,7 @@ func prepare(c Config) (*Lab, error) {
 				c.Name, s.Namespaces[n.Name], s.Namespaces[n.Name])
 		}
 	}
-	for _, sub := range []string{"topology", "nodes", "log", "pids", "bin", "loaders"} {
+	for _, sub := range []string{"topology", "nodes", "log", "pids", "bin", "sockets"} {
 		if err := os.MkdirAll(filepath.Join(dir, sub), 0o755); err != nil {
 			return nil, fmt.Errorf("make the directory of lab %s: %w", c.Name, err)
 		}
