@@ -28,7 +28,8 @@ func (r *reader) makeCertificate() {
 	}
 	r.does(outside, "mkdir -p /etc/ssl/certs; rm -f "+certificateFile+`
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -subj /CN=manual \
-	-addext 'subjectAltName=DNS:*.example.com,DNS:db.internal' -out `+certificateFile+" -keyout "+keyFile)
+	-addext 'subjectAltName=DNS:*.example.com,DNS:db.internal' -out `+certificateFile+" -keyout "+keyFile+`
+chmod 644 `+keyFile) // Nodes, which are not root, read copies of it.
 }
 
 func (r *reader) read(file string) string {

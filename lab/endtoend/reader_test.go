@@ -25,7 +25,7 @@ type reader struct {
 const outside = ""
 
 func newReader(s *testbed, m *manual) *reader {
-	return &reader{testbed: s, manual: m, home: s.t.TempDir()}
+	return &reader{testbed: s, manual: m, home: publicDir(s.t)}
 }
 
 // chapter runs a subtest with a page open. A chapter builds on those before it, so the first failure ends the test.

@@ -19,6 +19,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pharos-lb/pharos/lab/confine"
 	"github.com/pharos-lb/pharos/lab/netns"
 	"github.com/pharos-lb/pharos/lab/subprocess"
 	"github.com/pharos-lb/pharos/lab/wait"
@@ -64,7 +65,7 @@ func (c Cluster) Up(ctx context.Context) error {
 	if _, err := os.Stat(filepath.Join(c.Programs, "kube-apiserver")); err != nil {
 		return fmt.Errorf("%w: run `make bin/kubernetes`", err)
 	}
-	if err := os.Mkdir(c.file(""), 0o700); err != nil {
+	if err := os.Mkdir(c.file(""), 0o711); err != nil { // The nodes read their kubeconfig there.
 		return fmt.Errorf("%w: start with a new lab", err)
 	}
 	if err := errors.Join(c.writeFiles(), c.routePods(ctx)); err != nil {
@@ -258,7 +259,11 @@ func (c Cluster) Grant(ctx context.Context, manifest, kubeconfig string) error {
 func (c Cluster) Admit(ctx context.Context, page string) (string, error) {
 	for block := range strings.SplitSeq(page, "```") {
 		if _, manifest, _ := strings.Cut(block, "\n"); strings.Contains(manifest, "kind: ClusterRoleBinding") {
-			return c.file("pharos.kubeconfig"), c.Grant(ctx, manifest, c.file("pharos.kubeconfig"))
+			file := c.file("pharos.kubeconfig")
+			if err := c.Grant(ctx, manifest, file); err != nil {
+				return "", err
+			}
+			return file, os.Chown(file, confine.UID, confine.UID)
 		}
 	}
 	return "", errors.New("the manual has no manifest with a ClusterRoleBinding")
