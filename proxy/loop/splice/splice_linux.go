@@ -27,6 +27,10 @@ const (
 	// keeps its pipe full, which uses kernel memory. Above this limit, data is
 	// copied instead of spliced.
 	maxFull = 64
+	// The loops of a large machine can use up those 64 MiB. New pipes then have only two pages, through which a stream is much
+	// slower than by copying. So a loop drops a pipe below leastSize, and makes no other for the next retryAfter transfers.
+	leastSize  = 64 << 10
+	retryAfter = 256
 )
 
 // large is the number of large pipes of all loops.
@@ -41,6 +45,7 @@ type Pipes struct {
 	empty   []*pipe
 	full    int  // number of pipes that contain data
 	refused bool // the system does not splice
+	pause   int  // This many transfers remain until the next attempt to make a pipe.
 }
 
 type pipe struct {
@@ -71,16 +76,20 @@ func (p *pipe) close() {
 	}
 }
 
-// grow makes a new pipe as large as it may be.
-func (p *pipe) grow() {
+// grow makes a new pipe as large as it may be, and reports whether that is large enough.
+func (p *pipe) grow() bool {
 	if large.Add(1) <= maxLarge {
 		if _, err := unix.FcntlInt(uintptr(p.w), unix.F_SETPIPE_SZ, largeSize); err == nil {
 			p.large = true
-			return
+			return true
 		}
 	}
 	large.Add(-1)
-	_, _ = unix.FcntlInt(uintptr(p.w), unix.F_SETPIPE_SZ, usualSize)
+	size, err := unix.FcntlInt(uintptr(p.w), unix.F_SETPIPE_SZ, usualSize)
+	if err != nil {
+		size, _ = unix.FcntlInt(uintptr(p.w), unix.F_GETPIPE_SZ, 0)
+	}
+	return size >= leastSize
 }
 
 // take returns an empty pipe, or nil.
@@ -94,6 +103,10 @@ func (p *Pipes) take() *pipe {
 		p.full++
 		return one
 	}
+	if p.pause > 0 {
+		p.pause--
+		return nil
+	}
 	var fds [2]int
 	if unix.Pipe2(fds[:], unix.O_NONBLOCK|unix.O_CLOEXEC) != nil {
 		return nil
@@ -103,7 +116,11 @@ func (p *Pipes) take() *pipe {
 		one.close()
 		return nil
 	}
-	one.grow()
+	if !one.grow() {
+		one.close()
+		p.pause = retryAfter
+		return nil
+	}
 	p.full++
 	return one
 }

@@ -1,6 +1,7 @@
 package splice
 
 import (
+	"runtime"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -28,6 +29,26 @@ func TestAProcessHasOnlyAFewLargePipes(t *testing.T) {
 		if sizes[largeSize] != maxLarge || sizes[usualSize] != 4 {
 			t.Errorf("the numbers of pipes by size are %v, want %d large ones and 4 usual ones", sizes, maxLarge)
 		}
+	}
+}
+
+func TestManyLoopsOfAUserWithoutPrivilegesGetNoTinyPipes(t *testing.T) {
+	runtime.LockOSThread() // The thread ends with the test, and only this thread changes its user.
+	const user = 65519
+	_, _, _ = unix.RawSyscall(unix.SYS_SETRESUID, user, user, user) // This fails if the user has no privileges anyway.
+	loops := make([]Pipes, 6)                                       // Their pipes would take over 100 MiB.
+	for i := range loops {
+		p := &loops[i]
+		defer p.Close()
+		for one := p.take(); one != nil; one = p.take() {
+			defer p.give(one)
+			if size, err := unix.FcntlInt(uintptr(one.w), unix.F_GETPIPE_SZ, 0); size < leastSize {
+				t.Fatalf("loop %d got a pipe of %d bytes (%v)", i, size, err)
+			}
+		}
+	}
+	if full, _ := loops[0].Count(); full != maxFull {
+		t.Errorf("the first loop got %d pipes", full)
 	}
 }
 
