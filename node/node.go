@@ -21,6 +21,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/security"
 	"github.com/pharos-lb/pharos/cluster/store"
 	"github.com/pharos-lb/pharos/node/clustertime"
+	"github.com/pharos-lb/pharos/node/cpus"
 	"github.com/pharos-lb/pharos/node/credentials"
 	"github.com/pharos-lb/pharos/node/datadir"
 	"github.com/pharos-lb/pharos/node/denylist"
@@ -130,7 +131,10 @@ func New(opts Options) (_ *Node, err error) {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
-	n := &Node{opts: opts, started: time.Now(), memory: memory.Limit(), upgrades: make(chan upgradeOrder), ended: make(chan struct{}), repaired: make(chan struct{}), removal: make(chan struct{}, 1)}
+	n := &Node{
+		opts: opts, started: time.Now(), memory: memory.Limit(),
+		upgrades: make(chan upgradeOrder), ended: make(chan struct{}), repaired: make(chan struct{}), removal: make(chan struct{}, 1),
+	}
 	n.clock = clustertime.New(n.started)
 	defer func() {
 		if err = datadir.Advise(opts.Dir, err); err != nil {
@@ -138,6 +142,9 @@ func New(opts Options) (_ *Node, err error) {
 			err = adviseDescriptors(err)
 		}
 	}()
+	if err := cpus.CheckThreads(); err != nil {
+		return nil, err
+	}
 	if n.config, err = nodefile.Load(opts.Dir); err != nil {
 		return nil, nodefile.WithRestoreHint(opts.Dir, err)
 	}
@@ -193,7 +200,7 @@ func (n *Node) newDataPlane() (err error) {
 	} else if err != nil {
 		return err
 	}
-	n.access.Recent = recent.New(recent.SizeFor(n.memory))
+	n.access.Recent = recent.New(recent.SizeFor(memory.Limit()))
 	n.copies = &pairs.Copies{Dir: filepath.Join(n.opts.Dir, "certificates"), Sealer: n.identity}
 	n.steering = steer.New(steer.Config{Logger: n.logger})
 	n.quic = &steering.QUIC{Self: n.config, Identity: n.identity, Steering: n.steering}

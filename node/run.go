@@ -14,6 +14,7 @@ import (
 	"github.com/pharos-lb/pharos/node/reconcile"
 	"github.com/pharos-lb/pharos/node/retired"
 	"github.com/pharos-lb/pharos/node/tasks"
+	"github.com/pharos-lb/pharos/proxy/loop/cores"
 	"github.com/pharos-lb/pharos/proxy/loop/ports"
 )
 
@@ -93,6 +94,9 @@ func (n *Node) runUntil(ctx context.Context) error {
 	r.startHooks()
 	r.serveRequests()
 	n.api.Started(n.opts.Version, n.predecessor() != nil)
+	if why := cores.LimitedBy(); why != "" {
+		n.logger.Warn("the limits of the process allow only some event loops", "loops", cores.Count(), "remedy", why)
+	}
 	n.logger.Info("node started", "address", n.config.Address, "version", n.opts.Version)
 	for {
 		select {
@@ -169,6 +173,7 @@ func (r *run) startProxy() error {
 	if err := r.proxy.Started(limit); err != nil {
 		return fmt.Errorf("start the proxy: %w", err)
 	}
+	r.startData(r.proxyGroup, "memory limit", r.followMemory)
 	r.startData(r.proxyGroup, "mandates", r.mandates.Run)
 	r.startData(r.proxyGroup, "traces", r.sendTraces) // after an upgrade, this process still has requests
 	r.answerProcesses()

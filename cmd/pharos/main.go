@@ -23,12 +23,14 @@ import (
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/servercmd"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/statuscmd"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/trafficcmd"
+	"github.com/pharos-lb/pharos/node/cpus"
 	"github.com/pharos-lb/pharos/node/memory"
 	_ "github.com/pharos-lb/pharos/node/memory/startup" // It works before main begins.
 )
 
 func main() {
 	memory.Keep()
+	cpus.Fit()
 	memory.Spare()
 	root := newRoot()
 	os.Exit(profiled(os.Getenv(profileVariable), os.Stderr, func() int { return cli.Execute(context.Background(), root) }))

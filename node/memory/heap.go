@@ -8,10 +8,20 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/pharos-lb/pharos/proxy/budget"
 )
 
 // room is how much garbage may collect at least before Go collects it.
 const room = 32 << 20
+
+// leastRoom returns room, or less under a low limit.
+func leastRoom() uint64 {
+	if limit := budget.Memory.Limit(); limit > 0 {
+		return min(room, uint64(limit)/16)
+	}
+	return room
+}
 
 // Garbage may take this many percent of the memory in use, if that is more than room.
 const (
@@ -36,13 +46,9 @@ func Spare() {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	least := uint64(room)
-	if limit := Limit(); limit > 0 {
-		least = min(least, limit/16)
-	}
 	a := &afterCollection{
-		least: least, floor: floor{percent: lean, since: time.Now()},
-		read: []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/cpu/classes/gc/total:cpu-seconds"}},
+		floor: floor{percent: lean, since: time.Now()},
+		read:  []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/cpu/classes/gc/total:cpu-seconds"}},
 	}
 	a.adjust()
 	sparing.Store(a)
@@ -71,8 +77,6 @@ func Expect(heap uint64) {
 
 // afterCollection sets Go's percentage after each collection.
 type afterCollection struct {
-	least uint64
-
 	mu       sync.Mutex
 	read     []metrics.Sample
 	floor    floor
@@ -89,7 +93,7 @@ func (a *afterCollection) set(percent int, raised bool) {
 
 // follow sets the percentage for a heap in which some bytes are in use.
 func (a *afterCollection) follow(now time.Time, live uint64) {
-	p := percentFor(live, a.least, a.floor.percent)
+	p := percentFor(live, leastRoom(), a.floor.percent)
 	if up := percentUpTo(live, a.expected); up > p && now.Before(a.until) {
 		a.set(up, true)
 		return

@@ -78,7 +78,7 @@ func TestSpareFollowsTheHeap(t *testing.T) {
 func TestAHeapGrowsToWhatIsExpectedWithoutCollections(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	now := time.Now()
-	a := &afterCollection{least: room, floor: floor{percent: lean}, expected: 140 << 20, until: now.Add(period)}
+	a := &afterCollection{floor: floor{percent: lean}, expected: 140 << 20, until: now.Add(period)}
 	for _, step := range []struct {
 		what  string
 		after time.Duration
@@ -101,7 +101,7 @@ func TestAHeapGrowsToWhatIsExpectedWithoutCollections(t *testing.T) {
 // A node needs more memory while it starts. It once kept the percentage for that heap, and so collected twice as often as intended.
 func TestAHeapThatShrinksKeepsItsRoom(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
-	a := &afterCollection{least: room, floor: floor{percent: lean}}
+	a := &afterCollection{floor: floor{percent: lean}}
 	for live := uint64(24 << 20); live >= 5<<20; live -= 1 << 20 {
 		if a.follow(time.Now(), live); live*uint64(a.percent)/100 < room*3/4 {
 			t.Errorf("with %d MB in use, garbage gets only %d %% of that", live>>20, a.percent)

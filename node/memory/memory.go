@@ -1,36 +1,52 @@
 // Package memory determines how much memory this process may use, and sets Go's memory limit
-// accordingly.
+// and the proxy's budget accordingly.
 package memory
 
 import (
+	"context"
 	"fmt"
-	"math"
 	"os"
-	"path/filepath"
 	"runtime/debug"
-	"strconv"
-	"strings"
+	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/pharos-lb/pharos/cluster/pulse"
 	"github.com/pharos-lb/pharos/proxy/budget"
+	"github.com/pharos-lb/pharos/proxy/loop/cores"
 )
-
-// system is the memory that a machine needs for its kernel and a few services.
-const system = 64 << 20
 
 // reserve is the largest amount of memory that is kept free. It is for memory that Go does
 // not count, such as cached pages of files, and for what the process allocates during a
 // garbage collection. When only a tenth of 256 MiB was free, the kernel killed a node.
 const reserve = 256 << 20
 
-// Limit returns how many bytes of memory this process may use. That is the lowest limit of
-// its control groups (cgroups(7), both versions), which a container or MemoryMax of systemd
-// sets, or the memory of the machine without what its system needs. It returns 0 if the limit
-// is not known.
-func Limit() uint64 {
-	limit, _ := limitOf("/")
-	return limit
+// loopBytes is the most that an event loop maps outside Go's heap: io_uring's rings, and the buffers for receiving and sending.
+const loopBytes = 6<<20 + 256<<10
+
+// followEvery is how often Follow reads the limits. The kernel has no event for a change of most of them.
+const followEvery = 2 * time.Second
+
+// kept is what Go's limit and the budget were last set for.
+var kept struct {
+	sync.Mutex
+	allowance Allowance
+	processes int64 // 0: they have not been set
 }
+
+// Current returns the allowance that is in effect. That is the lowest limit of the process and its control groups, or the memory
+// of the machine without what its system needs.
+func Current() Allowance {
+	kept.Lock()
+	defer kept.Unlock()
+	if kept.processes == 0 {
+		return readAllowance("/")
+	}
+	return kept.allowance
+}
+
+// Limit returns the bytes of [Current]; 0: unknown.
+func Limit() uint64 { return Current().Bytes }
 
 // Keep makes Go collect garbage more often when the process comes close to its limit, since
 // the kernel would kill it above that. By default, garbage may take as much memory as the
@@ -45,76 +61,73 @@ func Share() {
 	debug.FreeOSMemory()
 }
 
-func keep(processes uint64) {
-	limit, group := limitOf("/")
-	if limit == 0 {
+func keep(processes int64) {
+	kept.Lock()
+	defer kept.Unlock()
+	kept.allowance, kept.processes = readAllowance("/"), processes
+	apply(kept.allowance, processes)
+}
+
+// Follow repeats the last call of Keep or Share whenever a limit changes, until ctx ends. It calls changed with the first
+// allowance, and with each new one.
+func Follow(ctx context.Context, changed func(Allowance)) {
+	var told Allowance
+	for {
+		if now := refresh(); now != told {
+			told = now
+			changed(now)
+		}
+		select {
+		case <-pulse.After(followEvery):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func refresh() Allowance {
+	kept.Lock()
+	defer kept.Unlock()
+	before := kept.allowance
+	now := readAllowance("/")
+	if now == before {
+		return before
+	}
+	// Without a free file descriptor, the limits cannot be read, and would seem to be lifted.
+	if _, _, err := budget.CountDescriptors(); err != nil {
+		return before
+	}
+	kept.allowance, kept.processes = now, max(kept.processes, 1)
+	apply(now, kept.processes)
+	return now
+}
+
+func apply(a Allowance, processes int64) {
+	if a.Bytes == 0 {
 		return
 	}
 	// The budget is not halved for an upgrade, which must not cost clients anything.
-	bounds := budget.Bounds{Limit: int64(limit), Usable: int64(limit - min(limit/5, reserve))}
+	bounds := budget.Bounds{Limit: int64(a.Bytes), Usable: usable(int64(a.Bytes), cores.Count())}
 	if processes == 1 {
 		bounds.Others = othersBytes
 	}
-	if group != "" {
-		bounds.Kernel = func() int64 { return socketBytes(group) }
+	if a.group.Unified { // Version 1 limits the kernel's socket buffers separately.
+		bounds.Kernel = func() int64 {
+			n, _ := a.group.Field("memory.stat", "sock")
+			return int64(n)
+		}
 	}
 	budget.Memory.Bound(bounds)
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(bounds.Usable / int64(processes))
+		debug.SetMemoryLimit(bounds.Usable / processes)
 	}
 }
 
-// limitOf returns the limit, and the directory of the control group that sets it, if one does.
-func limitOf(root string) (least uint64, setBy string) {
-	least = math.MaxUint64
-	if kib, ok := total(filepath.Join(root, "proc/meminfo")); ok {
-		least = kib<<10 - min(kib<<10/2, system)
-	}
-	groups, _ := os.ReadFile(filepath.Join(root, "proc/self/cgroup"))
-	for line := range strings.Lines(string(groups)) {
-		// The format is hierarchy:controllers:path. With version 2, there are no controllers.
-		part := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if len(part) != 3 {
-			continue
-		}
-		dir, file := "", ""
-		switch part[1] {
-		case "":
-			dir, file = "sys/fs/cgroup", "memory.max"
-		case "memory":
-			dir, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
-		default:
-			continue
-		}
-		// In a container, the process's own group may be the root, although the path is
-		// another one. So the loop tries all parents.
-		for group := filepath.Join("/", part[2]); ; group = filepath.Dir(group) {
-			text, _ := os.ReadFile(filepath.Join(root, dir, group, file))
-			// If it is not a number, the text is "max", or there is no file.
-			if n, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil && n < least {
-				least, setBy = n, filepath.Join(root, dir, group)
-			}
-			if group == "/" {
-				break
-			}
-		}
-	}
-	if least >= math.MaxInt64/2 { // version 1 writes "no limit" as a number
-		return 0, ""
-	}
-	return least, setBy
-}
-
-// total returns MemTotal from /proc/meminfo (proc(5)), in KiB.
-func total(meminfo string) (uint64, bool) {
-	text, _ := os.ReadFile(meminfo)
-	for line := range strings.Lines(string(text)) {
-		if fields := strings.Fields(line); len(fields) == 3 && fields[0] == "MemTotal:" {
-			n, err := strconv.ParseUint(fields[1], 10, 64)
-			return n, err == nil
-		}
-	}
-	return 0, false
+// usable returns how much of a limit Go's heap may take. The buffers of a few event loops fit into half of the reserve, and
+// those of many enlarge it.
+func usable(limit int64, loops int) int64 {
+	free := min(limit/5, reserve)
+	return limit - min(max(free, free/2+int64(loops)*loopBytes), limit/2)
 }
 
 // others returns the IDs of the node's other processes.
@@ -137,17 +150,4 @@ func othersBytes() (sum int64) {
 		}
 	}
 	return sum
-}
-
-// socketBytes returns the memory of the kernel's socket buffers in a control group of version 2, where it counts toward memory.max
-// ("sock" in memory.stat of the kernel's cgroup-v2 guide). Version 1 has no such line, since it limits that memory separately.
-func socketBytes(group string) int64 {
-	text, _ := os.ReadFile(filepath.Join(group, "memory.stat"))
-	for line := range strings.Lines(string(text)) {
-		if number, ok := strings.CutPrefix(line, "sock "); ok {
-			n, _ := strconv.ParseInt(strings.TrimSpace(number), 10, 64)
-			return n
-		}
-	}
-	return 0
 }

@@ -54,6 +54,9 @@ var (
 	Inspected   = Use{4, 256 << 20, Full, BodyNotHeld}  // bodies that wait for a WAF
 	Watched     = Use{8, 128 << 20, Full, NotInspected} // copies for a WAF in detect mode
 	Measured    = Use{8, 128 << 20, Full, BodyNotHeld}  // bodies that wait for their length
+	// These make room instead of refusing, so they only ask for their Share.
+	Cache     = Use{part: 4, most: 1 << 50}
+	Lingering = Use{part: 2, most: 1 << 50} // data of closed connections that their peers have not taken yet
 )
 
 // assumedUsable stands in for an unknown limit when shares are computed.

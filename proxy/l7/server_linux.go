@@ -73,8 +73,8 @@ func New(log *slog.Logger, o Options) (*Server, error) {
 
 // newWindows returns the memory from which the windows of HTTP/2 and HTTP/3 grow.
 func newWindows() *http2.Windows {
-	share := budget.Memory.Share(budget.Windows)
-	return http2.NewWindows(share).Asking(func(total int64) bool { return budget.Memory.Allows(budget.Windows, total) })
+	const unlimited = 1 << 50 // The budget decides, since its limit can change.
+	return http2.NewWindows(unlimited).Asking(func(total int64) bool { return budget.Memory.Allows(budget.Windows, total) })
 }
 
 // Engine returns the name of the I/O engine. If io_uring was allowed and is not used, it also returns the reason.

@@ -14,6 +14,18 @@ var count = runtime.GOMAXPROCS(0)
 // include the room that this package or BFD has added.
 func Count() int { return count }
 
+// limitedBy is the reason that Limit got.
+var limitedBy string
+
+// Limit lowers Count and GOMAXPROCS to n. It must be called before any other function of this package.
+func Limit(n int, why string) {
+	count, limitedBy = n, why
+	runtime.GOMAXPROCS(n)
+}
+
+// LimitedBy returns why Count is less than the number of CPUs. It is empty if that is not so.
+func LimitedBy() string { return limitedBy }
+
 // BesideLoops returns how many goroutines may compute for a long time at once. It leaves one
 // CPU to the event loops, if there are several.
 func BesideLoops() int { return max(1, count-1) }

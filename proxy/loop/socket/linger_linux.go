@@ -9,7 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pharos-lb/pharos/proxy/budget"
 	"github.com/pharos-lb/pharos/proxy/loop"
+	"github.com/pharos-lb/pharos/proxy/loop/cores"
 )
 
 // A reset makes the kernel drop what it has not delivered. It also resets a closed socket as soon as the peer sends
@@ -25,8 +27,12 @@ const (
 	dropMost = 1 << 20
 	// Lingering sockets count toward no limit of a listener. So they may have only one in lingerShare of the
 	// process's descriptors, and lingerBytes of pending data for each loop.
-	lingerShare, lingerBytes = 8, 64 << 20
+	lingerShare = 8
 )
+
+func lingerBytes() int {
+	return int(min(64<<20, budget.Memory.Share(budget.Lingering)/int64(cores.Count())))
+}
 
 // Ending is how a connection ends.
 type Ending uint8
@@ -125,7 +131,7 @@ func (all *Lingering) Add(eventLoop loop.Loop, c Lingerer, fd int, how Ending) *
 		all.most = max(Descriptors()/lingerShare/runtime.GOMAXPROCS(0), 1)
 	}
 	n := c.Unsent()
-	for all.all.Len() >= all.most || all.all.Len() > 0 && n > 0 && all.bytes+n > lingerBytes {
+	for all.all.Len() >= all.most || all.all.Len() > 0 && n > 0 && all.bytes+n > lingerBytes() {
 		all.all.Front().Value.(*Linger).conn.Release()
 	}
 	l := &Linger{of: all, loop: eventLoop, conn: c, fd: fd, bytes: n, began: eventLoop.Now(), moved: eventLoop.Now(), unsent: n}

@@ -39,7 +39,7 @@ func TestAConnectionLingersWhileItsPeerTakesData(t *testing.T) {
 }
 
 func TestTheOldestLingeringConnectionMakesRoom(t *testing.T) {
-	for name, size := range map[string]int{"descriptors": 1, "memory": lingerBytes / 2} {
+	for name, size := range map[string]int{"descriptors": 1, "memory": lingerBytes() / 2} {
 		loop, all := inmem.New(), &Lingering{}
 		if name == "descriptors" {
 			all.most = 2

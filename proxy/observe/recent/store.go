@@ -30,15 +30,15 @@ func SizeFor(memory uint64) int {
 
 // Store is safe for concurrent use.
 type Store struct {
-	capacity int    // in chunks
-	epoch    uint64 // tells this store's positions from those of the node's earlier processes
-	seed     maphash.Seed
+	epoch uint64 // tells this store's positions from those of the node's earlier processes
+	seed  maphash.Seed
 
-	mu      sync.Mutex // A Writer's lock is taken first.
-	seq     uint64     // of the latest entry or search
-	missed  time.Time  // see Result.Restarted
-	writers map[*Writer]struct{}
-	queues  map[string]*queue
+	mu       sync.Mutex // A Writer's lock is taken first.
+	capacity int        // in chunks
+	seq      uint64     // of the latest entry or search
+	missed   time.Time  // see Result.Restarted
+	writers  map[*Writer]struct{}
+	queues   map[string]*queue
 
 	failures, others class
 }
@@ -46,8 +46,20 @@ type Store struct {
 // New returns a Store that takes memory as it fills, up to size bytes.
 func New(size int) *Store {
 	return &Store{
-		capacity: max(size/chunkSize, 4), epoch: uint64(clock.Now()), seed: maphash.MakeSeed(), missed: time.Now(),
+		capacity: chunksIn(size), epoch: uint64(clock.Now()), seed: maphash.MakeSeed(), missed: time.Now(),
 		writers: map[*Writer]struct{}{}, queues: map[string]*queue{},
+	}
+}
+
+func chunksIn(size int) int { return max(size/chunkSize, 4) }
+
+// Resize changes the size that New got, and evicts the entries beyond it.
+func (s *Store) Resize(size int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.capacity = chunksIn(size)
+	for s.failures.chunks+s.others.chunks > s.capacity {
+		s.evict()
 	}
 }
 

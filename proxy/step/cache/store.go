@@ -15,7 +15,7 @@ import (
 // used since they were last up for eviction (second chance). Unlike LRU, this needs no write for each hit.
 type Store struct {
 	mu         sync.RWMutex // a fresh hit only reads
-	largest    int64        // bytes
+	largest    func() int64 // bytes
 	most       int64        // This is largest, or less while memory is short.
 	suspended  int          // This many calls of Suspend are in effect.
 	size       int64        // This counts the bytes of all entries, and of the bodies that are being read.
@@ -75,7 +75,7 @@ const (
 // NewStore returns a store that uses at most the given number of bytes.
 func NewStore(most int64) *Store {
 	return &Store{
-		largest: most, most: most, pages: map[string]*page{}, named: map[resource]map[*page]struct{}{},
+		largest: func() int64 { return most }, most: most, pages: map[string]*page{}, named: map[resource]map[*page]struct{}{},
 		partitions: map[string]*partition{}, counters: map[Route]*counters{},
 	}
 }
@@ -83,10 +83,10 @@ func NewStore(most int64) *Store {
 // Shared is the store of the process. It outlives a change of the configuration. It takes a
 // quarter of the memory that the process may use, or 1 GiB if that is not known.
 var Shared = sync.OnceValue(func() *Store {
-	if bounds := budget.Memory.Bounds(); bounds.Limit > 0 {
-		return NewStore(bounds.Usable / 4)
-	}
-	return NewStore(1 << 30)
+	share := func() int64 { return budget.Memory.Share(budget.Cache) }
+	st := NewStore(share())
+	st.largest = share
+	return st
 })
 
 // orShared returns st, or the store of the process if st is nil.
@@ -104,12 +104,12 @@ func (st *Store) Size() int64 {
 	return st.size
 }
 
-// Fit limits the store to some bytes until the next call, within the size that it was made with. It returns how many bytes it has evicted.
+// Fit limits the store to some bytes until the next call, within its own size. It returns how many bytes it has evicted.
 func (st *Store) Fit(most int64) (evicted int64) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	before := st.size
-	if st.most = min(most, st.largest); st.suspended > 0 {
+	if st.most = min(most, st.largest()); st.suspended > 0 {
 		st.most = 0
 	}
 	st.room(0)
