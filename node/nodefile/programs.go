@@ -17,7 +17,7 @@ type VIPHooks struct {
 	// background keep running, and their output is discarded. systemd ends them when it stops Pharos, unless
 	// they were started with systemd-run.
 	Command string `json:"command"`
-	// User is the user that the program runs as.
+	// User is the user that the program runs as. With the package, /etc/pharos/hooks must allow any other than nobody.
 	User string `json:"user" default:"root" filled:"true"`
 	// Webhook is a URL that gets the same information as JSON, by POST. A failed call is repeated up to three times.
 	Webhook string `json:"webhook"`
@@ -48,7 +48,7 @@ type ServerHooks struct {
 	// PHAROS_POOL, PHAROS_SERVER, PHAROS_SERVER_ADDRESS, PHAROS_SERVER_PORT, PHAROS_SERVER_STATE,
 	// PHAROS_SERVER_BEFORE (empty at first), PHAROS_SERVER_REASON and PHAROS_NODE.
 	Command string `json:"command"`
-	// User is the user that the program runs as.
+	// User is the user that the program runs as. With the package, /etc/pharos/hooks must allow any other than nobody.
 	User string `json:"user" default:"root" filled:"true"`
 	// Webhook is a URL that gets the same information as JSON, by POST. A failed call is repeated up to three times.
 	Webhook string `json:"webhook"`
@@ -62,7 +62,7 @@ type ACMEDNS struct {
 	// present or cleanup, the name of a TXT record such as _acme-challenge.example.com, and its text. After
 	// present, it returns when the CA can see the record. Several records may have the same name.
 	Command string `json:"command" required:"true"`
-	// User is the user that the program runs as.
+	// User is the user that the program runs as. With the package, /etc/pharos/hooks must allow any other than nobody.
 	User string `json:"user" default:"root" filled:"true"`
 	// Timeout is how long the program may take. When the node stops or is upgraded, a cleanup gets 2s, and the
 	// next leader repeats it if the order is still open.

@@ -6,11 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"net/netip"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
-	"syscall"
 
 	"github.com/pharos-lb/pharos/proxy/endpoint"
 	"github.com/pharos-lb/pharos/proxy/programs"
@@ -25,9 +22,6 @@ import (
 // own with this limit, so that they cannot delay other checks.
 const MaxCommands = 64
 
-// nobody is the user and group of programs if the node runs as root.
-const nobody = 65534
-
 // commandProbe returns a probe that runs a program. It passes if the program ends with status 0 in
 // time. Otherwise, the last line of its output is part of the reason.
 func commandProbe(s Spec) (Probe, error) {
@@ -39,18 +33,13 @@ func commandProbe(s Spec) (Probe, error) {
 		if err != nil {
 			return &failure{"command", err.Error()}
 		}
-		cmd := exec.Command(program, s.Command[1:]...)
-		cmd.Args[0] = s.Command[0]
 		address, port := server.Addr().String(), strconv.Itoa(int(server.Port()))
 		if path := endpoint.Socket(server); path != "" {
 			address, port = path, ""
 		}
-		cmd.Env = append(programs.Environment(), "PHAROS_SERVER_ADDRESS="+address, "PHAROS_SERVER_PORT="+port)
-		if os.Geteuid() == 0 {
-			cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
-		}
-		if err := programs.Run(ctx, cmd, programs.EndAll); err != nil {
-			if ctx.Err() == nil && cmd.ProcessState != nil && cmd.ProcessState.Exited() {
+		environment := []string{"PHAROS_SERVER_ADDRESS=" + address, "PHAROS_SERVER_PORT=" + port}
+		if err := programs.Run(ctx, programs.Program{Path: program, Args: s.Command, Env: environment}); err != nil {
+			if _, exited := errors.AsType[programs.ExitError](err); exited {
 				return &refusal{"command", err.Error()}
 			}
 			return failed("command", err.Error(), err)

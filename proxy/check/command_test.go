@@ -45,7 +45,7 @@ func TestCommands(t *testing.T) {
 	_ = os.Symlink("up", filepath.Join(dir, "link"))
 	user := os.Getuid()
 	if user == 0 {
-		user = nobody
+		user = 65534
 	}
 	for _, tt := range []struct {
 		command []string

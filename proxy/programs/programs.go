@@ -1,5 +1,6 @@
 // Package programs runs the programs that a node's administrator has allowed, such as health
-// checks and VIP hooks: with a time limit, each in a process group of its own.
+// checks and VIP hooks: with a time limit, each in a process group of its own. A node that is not root has a
+// [Service] run them, since only root can start a program as another user.
 package programs
 
 import (
@@ -29,29 +30,81 @@ const (
 	LeaveRest
 )
 
-// Environment returns the environment that every program gets.
-func Environment() []string {
+// Program is a program to run. Its JSON is the request to a [Service], which may be of another release.
+type Program struct {
+	Path string   `json:"path"`
+	Args []string `json:"args"`           // begins with the program's name
+	Env  []string `json:"env"`            // added to PATH and LC_ALL
+	User string   `json:"user,omitempty"` // empty: nobody, or the node's own user if neither root nor a Service runs it
+	Rest Rest     `json:"rest"`
+}
+
+// ExitError means that a program has exited in time, with a status other than 0.
+type ExitError string
+
+// Error implements error.
+func (e ExitError) Error() string { return string(e) }
+
+// environment returns the environment that every program gets.
+func environment() []string {
 	return []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C.UTF-8"}
 }
 
 // Run runs a program in the root directory until it ends or ctx does. It returns nil if the program
 // ends with status 0 in time. Otherwise, the last line of its output is part of the error.
-func Run(ctx context.Context, cmd *exec.Cmd, rest Rest) error {
-	cmd.Dir = "/"
-	if cmd.SysProcAttr == nil {
-		cmd.SysProcAttr = &syscall.SysProcAttr{}
+func Run(ctx context.Context, p Program) error {
+	if socket := serviceSocket(); socket != "" {
+		return request(ctx, socket, p)
 	}
-	cmd.SysProcAttr.Setpgid = true
+	return p.run(ctx)
+}
+
+// Trouble returns why a program with a User could not be run now, as far as this process can tell.
+func (p Program) Trouble() error {
+	if serviceSocket() == "" {
+		_, err := p.command()
+		return err
+	}
+	_, err := trusted(p.Path)
+	if err == nil || errors.Is(err, fs.ErrPermission) {
+		err = p.Allowed(AllowFile)
+	}
+	if errors.Is(err, fs.ErrPermission) { // The Service may see more than this process.
+		return nil
+	}
+	return err
+}
+
+// command returns the command that runs the program as a child of this process.
+func (p Program) command() (cmd *exec.Cmd, err error) {
+	cmd = &exec.Cmd{Path: p.Path, Args: p.Args, Dir: "/", Env: append(environment(), p.Env...)}
+	if p.User != "" {
+		if cmd.Path, err = trusted(p.Path); err != nil {
+			return nil, err
+		}
+	}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.SysProcAttr.Credential, err = credential(p.User)
+	return cmd, err
+}
+
+func (p Program) run(ctx context.Context) error {
+	cmd, err := p.command()
+	if err != nil {
+		return err
+	}
 	out, err := start(cmd)
 	if err != nil {
 		return startFailure(err)
 	}
-	err = await(ctx, cmd, rest)
+	err = await(ctx, cmd, p.Rest)
 	late := ctx.Err() != nil // The wait for the output of other processes does not count.
-	out.finish(rest, cmd.SysProcAttr.Credential)
+	out.finish(p.Rest, cmd.SysProcAttr.Credential)
 	switch {
 	case late:
 		return errors.New("timeout" + out.said.after())
+	case err != nil && cmd.ProcessState != nil && cmd.ProcessState.Exited():
+		return ExitError(err.Error() + out.said.after())
 	case err != nil:
 		return errors.New(err.Error() + out.said.after())
 	}
@@ -84,6 +137,23 @@ func startFailure(err error) error {
 		return fmt.Errorf("the program cannot be run: %w", errno)
 	}
 	return errors.New("the program cannot be run")
+}
+
+// trusted returns the path of a program without symbolic links, if only root can change the program.
+func trusted(path string) (string, error) {
+	found, err := filepath.EvalSymlinks(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return "", fmt.Errorf("there is no %s on this node", path)
+	case err != nil:
+		return "", fmt.Errorf("%s cannot be read: %w", path, err)
+	}
+	for _, p := range []string{filepath.Dir(path), found} {
+		if open := OpenTo(p); open != "" {
+			return "", fmt.Errorf("%s can be changed by users other than root: run chown root and chmod go-w on it", open)
+		}
+	}
+	return found, nil
 }
 
 // OpenTo returns the part of a path that a user other than root and the node's own can change, or
@@ -161,7 +231,7 @@ func start(cmd *exec.Cmd) (*output, error) {
 	}
 	defer func() { _ = to.Close() }()
 	cmd.Stdout, cmd.Stderr = to, to
-	if err := cmd.Start(); err != nil {
+	if err := startWithoutCapabilities(cmd); err != nil {
 		_ = from.Close()
 		return nil, err
 	}
@@ -188,9 +258,9 @@ func (o *output) finish(rest Rest, user *syscall.Credential) {
 func discard(pipe *os.File, user *syscall.Credential) {
 	_ = pipe.SetReadDeadline(time.Time{})
 	cat := exec.Command("/bin/cat")
-	cat.Stdin, cat.Dir, cat.Env = pipe, "/", Environment()
+	cat.Stdin, cat.Dir, cat.Env = pipe, "/", environment()
 	cat.SysProcAttr = &syscall.SysProcAttr{Credential: user, Setsid: true}
-	if cat.Start() == nil {
+	if startWithoutCapabilities(cat) == nil {
 		_ = pipe.Close()
 		go func() { _ = cat.Wait() }()
 		return
