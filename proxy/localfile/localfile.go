@@ -1,5 +1,5 @@
-// Package localfile limits which files of the machine a configuration can reach. A node runs as root, and whoever may
-// change the configuration is not thereby root on the nodes, nor may they have the cluster's keys.
+// Package localfile limits which files of the machine a configuration can reach. Whoever may change the
+// configuration does not thereby get the privileges of the nodes, nor the cluster's keys.
 package localfile
 
 import (

@@ -21,7 +21,7 @@ var ErrPrivileged = errors.New("cannot read files as the user nobody: give the p
 
 // AsNobody calls work with the file permissions of the user nobody, so that the kernel checks each directory, link and
 // ACL on the way to a file. work must not start goroutines that open files. Files that it opens stay readable. A process
-// that does not run as root keeps its own permissions.
+// that does not run as root keeps its own permissions, and needs [CheckPublic].
 func AsNobody(work func() error) error {
 	own := self()
 	if !own.root {
@@ -74,9 +74,10 @@ func become(user, group int, groups []int, setGroups bool) error {
 
 // identity has the IDs of the process.
 type identity struct {
-	root   bool
-	group  int
-	groups []int
+	root    bool
+	service bool // It is not root, but has capabilities. An ordinary user may serve its private files.
+	group   int
+	groups  []int
 }
 
 var self = sync.OnceValue(func() identity {
@@ -85,5 +86,8 @@ var self = sync.OnceValue(func() identity {
 	users, _ := os.ReadFile("/proc/self/uid_map")
 	mapped := strings.Fields(string(users))
 	ordinary := len(mapped) == 3 && mapped[1] != "0" && mapped[2] == "1"
-	return identity{root: os.Geteuid() == 0 && !ordinary, group: os.Getegid(), groups: groups}
+	var sets [2]unix.CapUserData
+	unknown := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &sets[0]) != nil
+	service := os.Geteuid() != 0 && (unknown || sets[0].Permitted|sets[1].Permitted != 0)
+	return identity{root: os.Geteuid() == 0 && !ordinary, service: service, group: os.Getegid(), groups: groups}
 })

@@ -107,7 +107,7 @@ func resolve(directory, name string) (string, error) {
 	return filepath.Rel(directory, target)
 }
 
-// public closes a file unless it is a regular one or a directory, and outside the node's data directory.
+// public closes a file unless it is a regular one or a directory, outside the node's data directory, and open to every user.
 func public(f *os.File, err error) (*os.File, fs.FileInfo, error) {
 	if err != nil {
 		return nil, nil, err
@@ -118,6 +118,9 @@ func public(f *os.File, err error) (*os.File, fs.FileInfo, error) {
 	}
 	if err == nil {
 		err = localfile.Data.Check(f)
+	}
+	if err == nil {
+		err = localfile.CheckPublic(f, info)
 	}
 	if err != nil {
 		_ = f.Close()

@@ -31,11 +31,14 @@ type lister interface {
 // be followed, such as one that leads out of the root.
 func (d Directory) List(name string) (all []fs.FileInfo, err error) {
 	err = d.enter(func(root *os.Root) error {
-		f, _, err := openPublic(root, name)
+		f, dir, err := openPublic(root, name)
 		if err != nil {
 			return err
 		}
 		defer func() { _ = f.Close() }()
+		if !localfile.MayList(f, dir) {
+			return fs.ErrPermission
+		}
 		entries, err := f.ReadDir(mostListed)
 		if len(entries) == 0 && err != nil && !errors.Is(err, io.EOF) {
 			return err
