@@ -20,6 +20,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/setup"
 	"github.com/pharos-lb/pharos/cluster/boundedfile"
 	"github.com/pharos-lb/pharos/cluster/textfile"
+	"github.com/pharos-lb/pharos/node/privileges"
 )
 
 // Ask calls question with a client of the node that the options name. The time limit is
@@ -157,7 +158,11 @@ func (o *Options) withStale(object []byte) []byte {
 // NoteEvent records what this command has done in the data directory of a node, which no node
 // was asked to do.
 func (o *Options) NoteEvent(cmd *cobra.Command, action, object string) {
-	if err := setup.LeaveRecord(o.Dir, action, object); err != nil {
+	undo, err := privileges.ActAsOwner(o.Dir)
+	if err == nil {
+		err = errors.Join(setup.LeaveRecord(o.Dir, action, object), undo())
+	}
+	if err != nil {
 		fmt.Fprintf(cmd.ErrOrStderr(), "pharos: warning: %v\n", err)
 	}
 }

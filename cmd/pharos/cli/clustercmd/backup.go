@@ -19,6 +19,7 @@ import (
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/node/datadir"
 	"github.com/pharos-lb/pharos/node/nodefile"
+	"github.com/pharos-lb/pharos/node/privileges"
 )
 
 // lock holds the flags that say how a backup is encrypted.
@@ -259,7 +260,7 @@ cluster as its own. Then join the other nodes, with tokens from "pharos token cr
 				return err
 			}
 			held := placeHeld(o.Dir)
-			backup, err := l.open(cmd, args[0])
+			backup, err := privileges.AsCaller(func() (*client.Backup, error) { return l.open(cmd, args[0]) })
 			if err != nil {
 				return err
 			}

@@ -16,19 +16,21 @@ import (
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/node/formation"
 	"github.com/pharos-lb/pharos/node/nodefile"
+	"github.com/pharos-lb/pharos/node/privileges"
 	"github.com/pharos-lb/pharos/node/uplink"
 )
 
 // joinUplinks returns the neighbors to which a joining node announces its own addresses. file is the value of -f.
 func joinUplinks(cmd *cobra.Command, dir, file, node string) ([]config.Neighbor, error) {
+	read := func() ([]config.Neighbor, error) { return readUplinks(cmd, file, node) }
 	if file != "" {
-		return readUplinks(cmd, file, node)
+		return privileges.AsCaller(read)
 	}
 	formed, _ := nodefile.Load(dir)
 	if file = cmp.Or(formation.Environment().ConfigFile, formed.ConfigFile); file == "" {
 		return nil, nil
 	}
-	neighbors, err := readUplinks(cmd, file, node)
+	neighbors, err := privileges.AsCallerIf(formation.Environment().ConfigFile != "", read)
 	if err != nil { // The file formed the cluster long ago, and most nodes join without it.
 		fmt.Fprintf(cmd.ErrOrStderr(), "pharos: warning: joining without the neighbors of %s: %v\n", file, err)
 	}
