@@ -8,7 +8,7 @@ SHELL       := /bin/bash
 export GO ?= go
 LAB ?= anycast
 PACKAGE_DIR ?= $(CURDIR)/bin/packages
-CHECKS ?= check test test-package-systems
+CHECKS ?= check vulncheck test test-package-systems
 NFPM ?= bin/nfpm
 
 # Go compiles each package once for each set of flags, so all builds share these. Only bin/pharos uses the CPU profile.
@@ -67,6 +67,8 @@ lint:
 drift: deps-generate
 	@$(PLAIN) lab/presubmit/generate.sh --check
 	$(GO) mod tidy -diff
+vulncheck: ## known vulnerabilities in code that the program calls; asks vuln.go.dev, or the copy at the URL VULNDB
+	$(PLAIN) $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 $(if $(VULNDB),-db $(VULNDB)) ./cmd/pharos
 fmt: ## format the code
 	$(GOFUMPT) -w $(SOURCES)
 generate: deps-generate ## regenerate the API's code, the BPF programs and the references
@@ -87,8 +89,8 @@ profile: deps-lab deps-bench build-bench ## record the CPU profile that the comp
 
 package: $(NFPM) ## deb, rpm and container images for amd64 and arm64, with checksums and SBOMs, in bin/packages
 	@NFPM="$(abspath $(NFPM))" cmd/pharos/packaging/package.sh $(PACKAGE_DIR)
-release: ## check, build and package VERSION=v1.2.3, write its notes, and tag it here
-	@CHECKS="$(CHECKS)" cmd/pharos/packaging/release.sh "$(VERSION)" $(PACKAGE_DIR)
+release: ## check, build and package the version of cmd/pharos/VERSION, write its notes, and tag it here
+	@CHECKS="$(CHECKS)" cmd/pharos/packaging/release.sh $(PACKAGE_DIR)
 
 # What the targets above need: Debian's packages, Go's modules, tools, OpenTofu, Kubernetes, and other Debian releases.
 deps-%:

@@ -177,7 +177,8 @@ func (l livenessAPI) Members() []peers.Member {
 		out = append(out, peers.Member{
 			Name: m.Name, Control: m.Control, Addresses: m.Addresses, Alive: m.Alive,
 			Ready: m.Ready, Draining: m.Draining, AppliedVersion: m.AppliedVersion, Hashes: m.Hashes(),
-			Load: m.Load, ClockOffset: m.ClockOffset, Build: m.Build, Outdated: m.Outdated, LogFailed: m.LogFailed, Partial: m.Partial, Memory: m.Memory,
+			Load: m.Load, ClockOffset: m.ClockOffset, Build: m.Build, Outdated: m.Outdated, LogFailed: m.LogFailed,
+			Partial: m.Partial, Memory: m.Memory, Software: m.Software,
 		})
 	}
 	return out

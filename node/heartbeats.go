@@ -53,7 +53,8 @@ func (n *Node) memberConfig() member.Config {
 	}
 	return member.Config{
 		Name: n.config.Name, BindAddr: bind, SecretKeys: n.identity.GossipKeys(),
-		Seeds: seeds, Logger: n.logger, Build: compat.OwnBuild(), Heard: func(message []byte) { limits.Hear(n.proxy, message) },
+		Seeds: seeds, Logger: n.logger, Build: compat.OwnBuild(), Software: n.opts.Version,
+		Heard: func(message []byte) { limits.Hear(n.proxy, message) },
 	}
 }
 

@@ -14,9 +14,9 @@ import (
 )
 
 // PreviousRelease is the oldest release that may share a cluster with this build. fsm.Previous is what it can read.
-const PreviousRelease = "01cd5b9a"
+const PreviousRelease = "0.3.0"
 
-// WithoutLeases is the fingerprint of release 9305f0b6, which stored active servers, but had no leases for them. A node that starts
+// WithoutLeases is the fingerprint of release 0.2.0, which stored active servers, but had no leases for them. A node that starts
 // alone on its data may serve them (see [Builds.OthersAwait]), so the other nodes change nothing until they have heard from it.
 const WithoutLeases = 5843136055895570961
 
@@ -27,6 +27,14 @@ var (
 
 // OwnBuild returns the fingerprint of what this build can read. The heartbeats carry it.
 func OwnBuild() uint64 { return ownBuild() }
+
+// ReleaseOf returns the version of a build whose heartbeats have none, or "" if that is unknown.
+func ReleaseOf(build uint64) string {
+	if build == previousBuild() {
+		return PreviousRelease
+	}
+	return ""
+}
 
 // predates reports whether a build is older than the previous release. The oldest builds list nothing. The others are
 // told by their snapshot format, since that only grows, whereas a later release may drop a term.
@@ -40,5 +48,6 @@ func predates(reads vocab.Vocabulary) bool {
 
 // tooOld is the one explanation for nodes that are older than the previous release.
 func tooOld(names ...string) string {
-	return fmt.Sprintf("the build of pharos on %s is too old to share a cluster with this one: upgrade to %s first", strings.Join(names, ", "), PreviousRelease)
+	return fmt.Sprintf("the build of pharos on %s is too old to share a cluster with this one: upgrade to %s first",
+		strings.Join(names, ", "), PreviousRelease)
 }

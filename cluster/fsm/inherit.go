@@ -1,6 +1,6 @@
 package fsm
 
-// Up to release 01cd5b9a, a plain route inside a guarded one was an exception to its guards. Now it inherits them. A stored
+// Up to release 0.3.0, a plain route inside a guarded one was an exception to its guards. Now it inherits them. A stored
 // configuration keeps the old meaning, and is migrated when it is read, until a change needs the new one. So the previous release
 // can run it for as long as possible. The migration compares regular expressions, so the state machine does not run it itself.
 

@@ -35,8 +35,9 @@ type Config struct {
 	// SecretKeys encrypt the gossip: 32 bytes each, the same on all nodes (AES-256 in GCM). The
 	// first encrypts, and all of them decrypt. See SetKeys.
 	SecretKeys [][]byte
-	// Build is sent from the first heartbeat on: see Meta.Build.
-	Build uint64
+	// Build and Software are sent from the first heartbeat on: see Meta.
+	Build    uint64
+	Software string
 	// Seeds returns the gossip addresses (host:port) of the nodes that should be in the
 	// cluster. It may include this node's own address. It is called regularly, to find missing
 	// nodes.
@@ -138,7 +139,7 @@ func New(cfg Config) (*Membership, error) {
 // milliseconds. If only Load has changed, it is sent only if the change is large, and at most
 // once a second. If the metadata is too long, the error is ErrMetaTooLong and nothing changes.
 func (m *Membership) SetMeta(meta Meta) error {
-	meta.Build = m.cfg.Build
+	meta.Build, meta.Software = m.cfg.Build, m.cfg.Software
 	encoded, err := meta.encode()
 	if err != nil {
 		return err

@@ -45,6 +45,8 @@ type Meta struct {
 	// Build is the fingerprint of what the node's build can read in the cluster's log: see
 	// Config.Build. It is 0 for a build that is too old to send it.
 	Build uint64
+	// Software is the version of the node's program. It is empty for 0.3.0, and if there is no room.
+	Software string
 	// Outdated says that the node's build cannot read something in the log.
 	Outdated bool
 	// LogFailed says that the node takes no part in Raft, for example because its log is
@@ -126,6 +128,7 @@ const (
 	tagRevision   // uvarint
 	tagShifts     // one byte
 	tagOwn        // uint32, big-endian, for each hash
+	tagSoftware   // text
 )
 
 const (
@@ -207,6 +210,9 @@ func (m Meta) encode() ([]byte, error) {
 	if m.Apart != nil && fits(m.Apart.encode()) { // Without Apart, the other nodes use Unwell.
 		field(tagApart, m.Apart.encode())
 	}
+	if m.Software != "" && fits([]byte(m.Software)) {
+		field(tagSoftware, []byte(m.Software))
+	}
 	if n := min(len(m.Own), maxOwn, (memberlist.MetaMaxSize-len(b)-2)/4); n > 0 {
 		var all []byte
 		for _, h := range m.Own[:n] {
@@ -246,6 +252,8 @@ func decodeMeta(b []byte) (Meta, error) {
 		switch tag {
 		case tagControl:
 			m.Control = string(value)
+		case tagSoftware:
+			m.Software = string(value)
 		case tagAddress:
 			m.Addresses = append(m.Addresses, string(value))
 		case tagFlags:

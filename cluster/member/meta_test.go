@@ -15,7 +15,8 @@ import (
 
 func full() Meta {
 	return Meta{
-		Control: "192.0.2.1:7443", Addresses: []string{"192.0.2.1", "2001:db8::1"},
+		Software: "0.4.0",
+		Control:  "192.0.2.1:7443", Addresses: []string{"192.0.2.1", "2001:db8::1"},
 		Ready: true, Draining: true, AppliedVersion: 1 << 40, Load: 0.125,
 		Unwell:     []uint32{VIPHash("web"), VIPHash("dns")},
 		Apart:      &Apart{IPv6: true, Unwell: []uint32{7}},

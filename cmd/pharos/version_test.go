@@ -1,31 +1,20 @@
 package main
 
 import (
-	"runtime/debug"
+	"os"
+	"regexp"
 	"testing"
+
+	"github.com/pharos-lb/pharos/cluster/compat"
 )
 
-func TestVersionOfABuild(t *testing.T) {
-	for name, tt := range map[string]struct {
-		linked, module string
-		want           string
-	}{
-		"go install of a release":   {"", "v1.2.3", "v1.2.3"},
-		"a clone between releases":  {"", "v1.2.4-0.20261222112250-0123456789ab+dirty", "v1.2.4-0.20261222112250-0123456789ab+dirty"},
-		"a test":                    {"", "(devel)", "dev"},
-		"without build information": {"", "", "dev"},
-		"the linker was told":       {"v1.2.3-1", "(devel)", "v1.2.3-1"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			read := func() (*debug.BuildInfo, bool) {
-				return &debug.BuildInfo{Main: debug.Module{Version: tt.module}}, tt.module != ""
-			}
-			if tt.module == "" {
-				read = func() (*debug.BuildInfo, bool) { return nil, false }
-			}
-			if got := builtAs(tt.linked, read); got != tt.want {
-				t.Errorf("got %q, want %q", got, tt.want)
-			}
-		})
+func TestTheChangelogStartsWithThisVersionAndThePreviousOne(t *testing.T) {
+	log, err := os.ReadFile("../../CHANGELOG.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	headings := regexp.MustCompile(`(?m)^## (\S+)`).FindAllStringSubmatch(string(log), 2)
+	if len(headings) < 2 || headings[0][1] != version || headings[1][1] != compat.PreviousRelease {
+		t.Errorf("the headings are %q, want %s and %s", headings, version, compat.PreviousRelease)
 	}
 }

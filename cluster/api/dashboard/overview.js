@@ -62,6 +62,11 @@ function news(m, errors, faults, fresh) {
     if (n.state === "away") tell("away", `${n.name} is ${n.word}.`, link("node", n.name));
     for (const text of n.trouble) tell("part", `${n.name}: ${text}`, link("node", n.name));
   }
+  const versions = Map.groupBy(m.nodes.filter((n) => n.alive && n.software_version), (n) => n.software_version);
+  if (versions.size > 1) {
+    const where = [...versions].map(([version, nodes]) => `${version} on ${list(nodes.map((n) => n.name))}`);
+    tell("away", `The cluster is mixed: Pharos ${where.join("; ")}.`, "#/");
+  }
   for (const t of [m.status.trial, ...m.status.owner_trials ?? []].filter(Boolean)) {
     tell("away", `${t.owner ? `A change for owner ${t.owner}` : `Version ${t.version} of the configuration`} is on trial on ${t.canary || "all nodes"} until ${clock(t.ends)}.`, "#/history");
   }

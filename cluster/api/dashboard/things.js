@@ -68,6 +68,7 @@ export const node = {
     return [
       h("p", null, mark(n.state, n.word), ` ${n.control_address}`, n.alive && [
         ", ", n.leader ? "leads the cluster" : n.voter ? "votes" : "does not vote", `, runs version ${n.applied_version}, load ${n.load.toFixed(2)} per core`,
+        n.software_version && `, Pharos ${n.software_version}`,
         offset > 0.1 && `, clock off by ${milliseconds(offset * 1000)}`,
       ]),
       n.trouble.map((text) => h("p", { class: "trouble" }, text)),

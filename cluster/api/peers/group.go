@@ -51,6 +51,7 @@ type Member struct {
 	Load           float64       // 1-minute load average per core
 	ClockOffset    time.Duration // its clock minus the clock of this node
 	Build          uint64        // see compat.Heartbeat
+	Software       string        // the version of its program; empty if it sends none
 	Outdated       bool          // its build cannot read something in the log
 	Partial        bool          // it runs its version without the newest objects of some owner
 	LogFailed      bool          // its log is unusable, so it takes no part in Raft
@@ -171,7 +172,8 @@ func (g *Group) Describe() []*pharosv1.Member {
 			Name: name, ControlAddress: cmp.Or(state.Members[name].Address, m.Control), Addresses: m.Addresses,
 			Alive: m.Alive || name == g.Identity.Name(), Ready: m.Alive && m.Ready, Draining: m.Draining,
 			Voter: slices.Contains(voters, name) && !slices.Contains(learners, name), Leader: name == leader,
-			AppliedVersion: m.AppliedVersion, Load: m.Load, ClockOffset: durationpb.New(m.ClockOffset), NeedsUpgrade: m.Outdated, LogFailed: m.LogFailed,
+			AppliedVersion: m.AppliedVersion, Load: m.Load, ClockOffset: durationpb.New(m.ClockOffset),
+			NeedsUpgrade: m.Outdated, LogFailed: m.LogFailed, SoftwareVersion: cmp.Or(m.Software, compat.ReleaseOf(m.Build)),
 		})
 	}
 	slices.SortFunc(list, func(a, b *pharosv1.Member) int { return listing.Compare(a.GetName(), b.GetName()) })

@@ -9,13 +9,14 @@
 package pharosv1
 
 import (
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
+
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
 )
 
 const (
@@ -6777,20 +6778,21 @@ func (x *NodeExplanation) GetApplyError() string {
 }
 
 type Member struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	ControlAddress string                 `protobuf:"bytes,2,opt,name=control_address,json=controlAddress,proto3" json:"control_address,omitempty"`
-	Addresses      []string               `protobuf:"bytes,3,rep,name=addresses,proto3" json:"addresses,omitempty"`
-	Alive          bool                   `protobuf:"varint,4,opt,name=alive,proto3" json:"alive,omitempty"` // by gossip
-	Ready          bool                   `protobuf:"varint,5,opt,name=ready,proto3" json:"ready,omitempty"` // the node serves, and announces all VIPs that it should
-	Draining       bool                   `protobuf:"varint,6,opt,name=draining,proto3" json:"draining,omitempty"`
-	Voter          bool                   `protobuf:"varint,7,opt,name=voter,proto3" json:"voter,omitempty"`
-	Leader         bool                   `protobuf:"varint,8,opt,name=leader,proto3" json:"leader,omitempty"`
-	AppliedVersion uint64                 `protobuf:"varint,9,opt,name=applied_version,json=appliedVersion,proto3" json:"applied_version,omitempty"`
-	Load           float64                `protobuf:"fixed64,10,opt,name=load,proto3" json:"load,omitempty"` // 1-minute load average per core
-	ClockOffset    *durationpb.Duration   `protobuf:"bytes,11,opt,name=clock_offset,json=clockOffset,proto3" json:"clock_offset,omitempty"`
-	NeedsUpgrade   bool                   `protobuf:"varint,12,opt,name=needs_upgrade,json=needsUpgrade,proto3" json:"needs_upgrade,omitempty"` // the cluster's log has what its build cannot read
-	LogFailed      bool                   `protobuf:"varint,13,opt,name=log_failed,json=logFailed,proto3" json:"log_failed,omitempty"`          // it has no log that works, and does not vote: its own status says why
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Name            string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	ControlAddress  string                 `protobuf:"bytes,2,opt,name=control_address,json=controlAddress,proto3" json:"control_address,omitempty"`
+	Addresses       []string               `protobuf:"bytes,3,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	Alive           bool                   `protobuf:"varint,4,opt,name=alive,proto3" json:"alive,omitempty"` // by gossip
+	Ready           bool                   `protobuf:"varint,5,opt,name=ready,proto3" json:"ready,omitempty"` // the node serves, and announces all VIPs that it should
+	Draining        bool                   `protobuf:"varint,6,opt,name=draining,proto3" json:"draining,omitempty"`
+	Voter           bool                   `protobuf:"varint,7,opt,name=voter,proto3" json:"voter,omitempty"`
+	Leader          bool                   `protobuf:"varint,8,opt,name=leader,proto3" json:"leader,omitempty"`
+	AppliedVersion  uint64                 `protobuf:"varint,9,opt,name=applied_version,json=appliedVersion,proto3" json:"applied_version,omitempty"`
+	Load            float64                `protobuf:"fixed64,10,opt,name=load,proto3" json:"load,omitempty"` // 1-minute load average per core
+	ClockOffset     *durationpb.Duration   `protobuf:"bytes,11,opt,name=clock_offset,json=clockOffset,proto3" json:"clock_offset,omitempty"`
+	NeedsUpgrade    bool                   `protobuf:"varint,12,opt,name=needs_upgrade,json=needsUpgrade,proto3" json:"needs_upgrade,omitempty"`         // the cluster's log has what its build cannot read
+	LogFailed       bool                   `protobuf:"varint,13,opt,name=log_failed,json=logFailed,proto3" json:"log_failed,omitempty"`                  // it has no log that works, and does not vote: its own status says why
+	SoftwareVersion string                 `protobuf:"bytes,18,opt,name=software_version,json=softwareVersion,proto3" json:"software_version,omitempty"` // the version of Pharos that it runs; empty if that is unknown
 	// The remaining fields are set only if the request asks for problems.
 	Problems      []string `protobuf:"bytes,14,rep,name=problems,proto3" json:"problems,omitempty"`        // why the node is not ready or runs an older version, and its warnings, each as a sentence
 	Error         string   `protobuf:"bytes,15,opt,name=error,proto3" json:"error,omitempty"`              // why it could not be asked
@@ -6919,6 +6921,13 @@ func (x *Member) GetLogFailed() bool {
 		return x.LogFailed
 	}
 	return false
+}
+
+func (x *Member) GetSoftwareVersion() string {
+	if x != nil {
+		return x.SoftwareVersion
+	}
+	return ""
 }
 
 func (x *Member) GetProblems() []string {
@@ -15770,7 +15779,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\bsteering\x18\x05 \x01(\v2\x19.pharos.v1.SteeringStatusR\bsteering\x127\n" +
 	"\tlisteners\x18\x06 \x03(\v2\x19.pharos.v1.ListenerStatusR\tlisteners\x12\x1f\n" +
 	"\vapply_error\x18\a \x01(\tR\n" +
-	"applyError\"\x86\x04\n" +
+	"applyError\"\xb1\x04\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12'\n" +
 	"\x0fcontrol_address\x18\x02 \x01(\tR\x0econtrolAddress\x12\x1c\n" +
@@ -15786,7 +15795,8 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\fclock_offset\x18\v \x01(\v2\x19.google.protobuf.DurationR\vclockOffset\x12#\n" +
 	"\rneeds_upgrade\x18\f \x01(\bR\fneedsUpgrade\x12\x1d\n" +
 	"\n" +
-	"log_failed\x18\r \x01(\bR\tlogFailed\x12\x1a\n" +
+	"log_failed\x18\r \x01(\bR\tlogFailed\x12)\n" +
+	"\x10software_version\x18\x12 \x01(\tR\x0fsoftwareVersion\x12\x1a\n" +
 	"\bproblems\x18\x0e \x03(\tR\bproblems\x12\x14\n" +
 	"\x05error\x18\x0f \x01(\tR\x05error\x12\x18\n" +
 	"\aleaving\x18\x10 \x01(\bR\aleaving\x12 \n" +
@@ -16531,223 +16541,226 @@ func file_cluster_api_pharosv1_pharos_proto_rawDescGZIP() []byte {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescData
 }
 
-var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 212)
-var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
-	(*Fault)(nil),                     // 0: pharos.v1.Fault
-	(*Faults)(nil),                    // 1: pharos.v1.Faults
-	(*NotLeader)(nil),                 // 2: pharos.v1.NotLeader
-	(*Uncertain)(nil),                 // 3: pharos.v1.Uncertain
-	(*Outage)(nil),                    // 4: pharos.v1.Outage
-	(*ApplyRequest)(nil),              // 5: pharos.v1.ApplyRequest
-	(*BeginTrialRequest)(nil),         // 6: pharos.v1.BeginTrialRequest
-	(*BeginTrialResponse)(nil),        // 7: pharos.v1.BeginTrialResponse
-	(*EndTrialRequest)(nil),           // 8: pharos.v1.EndTrialRequest
-	(*EndTrialResponse)(nil),          // 9: pharos.v1.EndTrialResponse
-	(*GetTrialRequest)(nil),           // 10: pharos.v1.GetTrialRequest
-	(*GetTrialResponse)(nil),          // 11: pharos.v1.GetTrialResponse
-	(*Trial)(nil),                     // 12: pharos.v1.Trial
-	(*TrialFigure)(nil),               // 13: pharos.v1.TrialFigure
-	(*TrialMeasure)(nil),              // 14: pharos.v1.TrialMeasure
-	(*NodeTrialRequest)(nil),          // 15: pharos.v1.NodeTrialRequest
-	(*NodeTrialResponse)(nil),         // 16: pharos.v1.NodeTrialResponse
-	(*TrialCounts)(nil),               // 17: pharos.v1.TrialCounts
-	(*TrialBucket)(nil),               // 18: pharos.v1.TrialBucket
-	(*PoolServers)(nil),               // 19: pharos.v1.PoolServers
-	(*TrialTrouble)(nil),              // 20: pharos.v1.TrialTrouble
-	(*Change)(nil),                    // 21: pharos.v1.Change
-	(*ApplyResponse)(nil),             // 22: pharos.v1.ApplyResponse
-	(*NodeApplied)(nil),               // 23: pharos.v1.NodeApplied
-	(*SetRequest)(nil),                // 24: pharos.v1.SetRequest
-	(*GetRequest)(nil),                // 25: pharos.v1.GetRequest
-	(*BackupRequest)(nil),             // 26: pharos.v1.BackupRequest
-	(*BackupResponse)(nil),            // 27: pharos.v1.BackupResponse
-	(*HistoryRequest)(nil),            // 28: pharos.v1.HistoryRequest
-	(*HistoryResponse)(nil),           // 29: pharos.v1.HistoryResponse
-	(*HistoryRecord)(nil),             // 30: pharos.v1.HistoryRecord
-	(*AuditLogRequest)(nil),           // 31: pharos.v1.AuditLogRequest
-	(*AuditLogResponse)(nil),          // 32: pharos.v1.AuditLogResponse
-	(*AuditRecord)(nil),               // 33: pharos.v1.AuditRecord
-	(*NodeAuditRequest)(nil),          // 34: pharos.v1.NodeAuditRequest
-	(*NodeAuditResponse)(nil),         // 35: pharos.v1.NodeAuditResponse
-	(*LogsRequest)(nil),               // 36: pharos.v1.LogsRequest
-	(*LogsResponse)(nil),              // 37: pharos.v1.LogsResponse
-	(*LogGap)(nil),                    // 38: pharos.v1.LogGap
-	(*LogEntry)(nil),                  // 39: pharos.v1.LogEntry
-	(*NodeLogsResponse)(nil),          // 40: pharos.v1.NodeLogsResponse
-	(*GetResponse)(nil),               // 41: pharos.v1.GetResponse
-	(*StatusRequest)(nil),             // 42: pharos.v1.StatusRequest
-	(*StatusResponse)(nil),            // 43: pharos.v1.StatusResponse
-	(*KubernetesStatus)(nil),          // 44: pharos.v1.KubernetesStatus
-	(*GetRegistryRequest)(nil),        // 45: pharos.v1.GetRegistryRequest
-	(*RegistryStatus)(nil),            // 46: pharos.v1.RegistryStatus
-	(*RegistryPool)(nil),              // 47: pharos.v1.RegistryPool
-	(*PoolChange)(nil),                // 48: pharos.v1.PoolChange
-	(*AcceptRemovalRequest)(nil),      // 49: pharos.v1.AcceptRemovalRequest
-	(*AcceptRemovalResponse)(nil),     // 50: pharos.v1.AcceptRemovalResponse
-	(*WatchRequest)(nil),              // 51: pharos.v1.WatchRequest
-	(*Event)(nil),                     // 52: pharos.v1.Event
-	(*NodeStatusRequest)(nil),         // 53: pharos.v1.NodeStatusRequest
-	(*NodeStatusResponse)(nil),        // 54: pharos.v1.NodeStatusResponse
-	(*CertificateStatus)(nil),         // 55: pharos.v1.CertificateStatus
-	(*ListCertificatesRequest)(nil),   // 56: pharos.v1.ListCertificatesRequest
-	(*ListCertificatesResponse)(nil),  // 57: pharos.v1.ListCertificatesResponse
-	(*RenewCertificateRequest)(nil),   // 58: pharos.v1.RenewCertificateRequest
-	(*RenewCertificateResponse)(nil),  // 59: pharos.v1.RenewCertificateResponse
-	(*SteeringStatus)(nil),            // 60: pharos.v1.SteeringStatus
-	(*SteeringNode)(nil),              // 61: pharos.v1.SteeringNode
-	(*Reason)(nil),                    // 62: pharos.v1.Reason
-	(*VIPStatus)(nil),                 // 63: pharos.v1.VIPStatus
-	(*ARPStatus)(nil),                 // 64: pharos.v1.ARPStatus
-	(*ARPAddress)(nil),                // 65: pharos.v1.ARPAddress
-	(*SessionStatus)(nil),             // 66: pharos.v1.SessionStatus
-	(*BFDStatus)(nil),                 // 67: pharos.v1.BFDStatus
-	(*Announcement)(nil),              // 68: pharos.v1.Announcement
-	(*RoutingRequest)(nil),            // 69: pharos.v1.RoutingRequest
-	(*RoutingResponse)(nil),           // 70: pharos.v1.RoutingResponse
-	(*NodeRoutingResponse)(nil),       // 71: pharos.v1.NodeRoutingResponse
-	(*BriefRouting)(nil),              // 72: pharos.v1.BriefRouting
-	(*Reasons)(nil),                   // 73: pharos.v1.Reasons
-	(*AddressRoutes)(nil),             // 74: pharos.v1.AddressRoutes
-	(*ListenerStatus)(nil),            // 75: pharos.v1.ListenerStatus
-	(*PoolStatus)(nil),                // 76: pharos.v1.PoolStatus
-	(*ServerStatus)(nil),              // 77: pharos.v1.ServerStatus
-	(*ServerAddress)(nil),             // 78: pharos.v1.ServerAddress
-	(*ExplainRequest)(nil),            // 79: pharos.v1.ExplainRequest
-	(*ExplainResponse)(nil),           // 80: pharos.v1.ExplainResponse
-	(*NodeExplanation)(nil),           // 81: pharos.v1.NodeExplanation
-	(*Member)(nil),                    // 82: pharos.v1.Member
-	(*MembersRequest)(nil),            // 83: pharos.v1.MembersRequest
-	(*MembersResponse)(nil),           // 84: pharos.v1.MembersResponse
-	(*CreateTokenRequest)(nil),        // 85: pharos.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),       // 86: pharos.v1.CreateTokenResponse
-	(*RemoveMemberRequest)(nil),       // 87: pharos.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),      // 88: pharos.v1.RemoveMemberResponse
-	(*ListOperatorsRequest)(nil),      // 89: pharos.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),     // 90: pharos.v1.ListOperatorsResponse
-	(*OperatorCertificate)(nil),       // 91: pharos.v1.OperatorCertificate
-	(*RevokeOperatorRequest)(nil),     // 92: pharos.v1.RevokeOperatorRequest
-	(*RevokeOperatorResponse)(nil),    // 93: pharos.v1.RevokeOperatorResponse
-	(*SealRequest)(nil),               // 94: pharos.v1.SealRequest
-	(*SealResponse)(nil),              // 95: pharos.v1.SealResponse
-	(*RotateRequest)(nil),             // 96: pharos.v1.RotateRequest
-	(*RotateResponse)(nil),            // 97: pharos.v1.RotateResponse
-	(*RotationMember)(nil),            // 98: pharos.v1.RotationMember
-	(*CreateAPITokenRequest)(nil),     // 99: pharos.v1.CreateAPITokenRequest
-	(*CreateAPITokenResponse)(nil),    // 100: pharos.v1.CreateAPITokenResponse
-	(*ListAPITokensRequest)(nil),      // 101: pharos.v1.ListAPITokensRequest
-	(*ListAPITokensResponse)(nil),     // 102: pharos.v1.ListAPITokensResponse
-	(*APIToken)(nil),                  // 103: pharos.v1.APIToken
-	(*RevokeAPITokenRequest)(nil),     // 104: pharos.v1.RevokeAPITokenRequest
-	(*RevokeAPITokenResponse)(nil),    // 105: pharos.v1.RevokeAPITokenResponse
-	(*DrainRequest)(nil),              // 106: pharos.v1.DrainRequest
-	(*DrainResponse)(nil),             // 107: pharos.v1.DrainResponse
-	(*ExplainRemovalRequest)(nil),     // 108: pharos.v1.ExplainRemovalRequest
-	(*ExplainRemovalResponse)(nil),    // 109: pharos.v1.ExplainRemovalResponse
-	(*UndrainRequest)(nil),            // 110: pharos.v1.UndrainRequest
-	(*UndrainResponse)(nil),           // 111: pharos.v1.UndrainResponse
-	(*DrainSiteRequest)(nil),          // 112: pharos.v1.DrainSiteRequest
-	(*DrainSiteResponse)(nil),         // 113: pharos.v1.DrainSiteResponse
-	(*UndrainSiteRequest)(nil),        // 114: pharos.v1.UndrainSiteRequest
-	(*UndrainSiteResponse)(nil),       // 115: pharos.v1.UndrainSiteResponse
-	(*RegisterRequest)(nil),           // 116: pharos.v1.RegisterRequest
-	(*RegisterResponse)(nil),          // 117: pharos.v1.RegisterResponse
-	(*ListServersRequest)(nil),        // 118: pharos.v1.ListServersRequest
-	(*ListServersResponse)(nil),       // 119: pharos.v1.ListServersResponse
-	(*Server)(nil),                    // 120: pharos.v1.Server
-	(*ServerOnNode)(nil),              // 121: pharos.v1.ServerOnNode
-	(*Unasked)(nil),                   // 122: pharos.v1.Unasked
-	(*OperateServersRequest)(nil),     // 123: pharos.v1.OperateServersRequest
-	(*OperateServersResponse)(nil),    // 124: pharos.v1.OperateServersResponse
-	(*UnhealthyServer)(nil),           // 125: pharos.v1.UnhealthyServer
-	(*WaitAppliedRequest)(nil),        // 126: pharos.v1.WaitAppliedRequest
-	(*ActiveClaim)(nil),               // 127: pharos.v1.ActiveClaim
-	(*WaitAppliedResponse)(nil),       // 128: pharos.v1.WaitAppliedResponse
-	(*SubmitRequest)(nil),             // 129: pharos.v1.SubmitRequest
-	(*SubmitResponse)(nil),            // 130: pharos.v1.SubmitResponse
-	(*BuildRequest)(nil),              // 131: pharos.v1.BuildRequest
-	(*BuildResponse)(nil),             // 132: pharos.v1.BuildResponse
-	(*StandingRequest)(nil),           // 133: pharos.v1.StandingRequest
-	(*StandingResponse)(nil),          // 134: pharos.v1.StandingResponse
-	(*KnownCertificates)(nil),         // 135: pharos.v1.KnownCertificates
-	(*ShareCertificatesRequest)(nil),  // 136: pharos.v1.ShareCertificatesRequest
-	(*ShareCertificatesResponse)(nil), // 137: pharos.v1.ShareCertificatesResponse
-	(*VouchRequest)(nil),              // 138: pharos.v1.VouchRequest
-	(*VouchResponse)(nil),             // 139: pharos.v1.VouchResponse
-	(*ExpelRequest)(nil),              // 140: pharos.v1.ExpelRequest
-	(*ExpelResponse)(nil),             // 141: pharos.v1.ExpelResponse
-	(*DrillFault)(nil),                // 142: pharos.v1.DrillFault
-	(*BeginDrillRequest)(nil),         // 143: pharos.v1.BeginDrillRequest
-	(*BeginDrillResponse)(nil),        // 144: pharos.v1.BeginDrillResponse
-	(*Guard)(nil),                     // 145: pharos.v1.Guard
-	(*RenewDrillRequest)(nil),         // 146: pharos.v1.RenewDrillRequest
-	(*RenewDrillResponse)(nil),        // 147: pharos.v1.RenewDrillResponse
-	(*EndDrillRequest)(nil),           // 148: pharos.v1.EndDrillRequest
-	(*EndDrillResponse)(nil),          // 149: pharos.v1.EndDrillResponse
-	(*InjectFaultRequest)(nil),        // 150: pharos.v1.InjectFaultRequest
-	(*RenewFaultRequest)(nil),         // 151: pharos.v1.RenewFaultRequest
-	(*RevertFaultRequest)(nil),        // 152: pharos.v1.RevertFaultRequest
-	(*ListFaultsRequest)(nil),         // 153: pharos.v1.ListFaultsRequest
-	(*ListFaultsResponse)(nil),        // 154: pharos.v1.ListFaultsResponse
-	(*FaultStatus)(nil),               // 155: pharos.v1.FaultStatus
-	(*NodeFaultRequest)(nil),          // 156: pharos.v1.NodeFaultRequest
-	(*DenyRequest)(nil),               // 157: pharos.v1.DenyRequest
-	(*DenyResponse)(nil),              // 158: pharos.v1.DenyResponse
-	(*AllowRequest)(nil),              // 159: pharos.v1.AllowRequest
-	(*AllowResponse)(nil),             // 160: pharos.v1.AllowResponse
-	(*ListDeniedRequest)(nil),         // 161: pharos.v1.ListDeniedRequest
-	(*ListDeniedResponse)(nil),        // 162: pharos.v1.ListDeniedResponse
-	(*Denial)(nil),                    // 163: pharos.v1.Denial
-	(*ConnectionsRequest)(nil),        // 164: pharos.v1.ConnectionsRequest
-	(*ConnectionsResponse)(nil),       // 165: pharos.v1.ConnectionsResponse
-	(*Connection)(nil),                // 166: pharos.v1.Connection
-	(*UnlistedConnections)(nil),       // 167: pharos.v1.UnlistedConnections
-	(*TopClientsRequest)(nil),         // 168: pharos.v1.TopClientsRequest
-	(*TopClientsResponse)(nil),        // 169: pharos.v1.TopClientsResponse
-	(*NodeClientsResponse)(nil),       // 170: pharos.v1.NodeClientsResponse
-	(*ClientLoad)(nil),                // 171: pharos.v1.ClientLoad
-	(*ActivityRequest)(nil),           // 172: pharos.v1.ActivityRequest
-	(*ActivityResponse)(nil),          // 173: pharos.v1.ActivityResponse
-	(*Activity)(nil),                  // 174: pharos.v1.Activity
-	(*NodeFigures)(nil),               // 175: pharos.v1.NodeFigures
-	(*ActivityMoment)(nil),            // 176: pharos.v1.ActivityMoment
-	(*ActivityFigures)(nil),           // 177: pharos.v1.ActivityFigures
-	(*NodeActivityResponse)(nil),      // 178: pharos.v1.NodeActivityResponse
-	(*ActivitySpan)(nil),              // 179: pharos.v1.ActivitySpan
-	(*NodeActivity)(nil),              // 180: pharos.v1.NodeActivity
-	(*ActivityCounts)(nil),            // 181: pharos.v1.ActivityCounts
-	(*ListCachesRequest)(nil),         // 182: pharos.v1.ListCachesRequest
-	(*ListCachesResponse)(nil),        // 183: pharos.v1.ListCachesResponse
-	(*NodeCachesResponse)(nil),        // 184: pharos.v1.NodeCachesResponse
-	(*CacheStatus)(nil),               // 185: pharos.v1.CacheStatus
-	(*WAFReportRequest)(nil),          // 186: pharos.v1.WAFReportRequest
-	(*WAFReportResponse)(nil),         // 187: pharos.v1.WAFReportResponse
-	(*NodeWAFReportResponse)(nil),     // 188: pharos.v1.NodeWAFReportResponse
-	(*WAFFinding)(nil),                // 189: pharos.v1.WAFFinding
-	(*PurgeCacheRequest)(nil),         // 190: pharos.v1.PurgeCacheRequest
-	(*PurgeCacheResponse)(nil),        // 191: pharos.v1.PurgeCacheResponse
-	(*NodePurgeResponse)(nil),         // 192: pharos.v1.NodePurgeResponse
-	(*ExplainPathRequest)(nil),        // 193: pharos.v1.ExplainPathRequest
-	(*ExplainPathResponse)(nil),       // 194: pharos.v1.ExplainPathResponse
-	(*PathExplanation)(nil),           // 195: pharos.v1.PathExplanation
-	(*RouteLook)(nil),                 // 196: pharos.v1.RouteLook
-	(*StepLook)(nil),                  // 197: pharos.v1.StepLook
-	(*PathPool)(nil),                  // 198: pharos.v1.PathPool
-	(*PathServer)(nil),                // 199: pharos.v1.PathServer
-	(*CompareRequestsRequest)(nil),    // 200: pharos.v1.CompareRequestsRequest
-	(*CompareRequestsResponse)(nil),   // 201: pharos.v1.CompareRequestsResponse
-	(*RequestMove)(nil),               // 202: pharos.v1.RequestMove
-	(*RequestDestination)(nil),        // 203: pharos.v1.RequestDestination
-	(*NodeRequestsRequest)(nil),       // 204: pharos.v1.NodeRequestsRequest
-	(*NodeRequestsResponse)(nil),      // 205: pharos.v1.NodeRequestsResponse
-	nil,                               // 206: pharos.v1.NodeAuditRequest.AfterEntry
-	nil,                               // 207: pharos.v1.NodeAuditResponse.LastEntry
-	nil,                               // 208: pharos.v1.NodeAuditResponse.LinesEntry
-	nil,                               // 209: pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
-	nil,                               // 210: pharos.v1.WaitAppliedResponse.ListenerErrorsEntry
-	nil,                               // 211: pharos.v1.KnownCertificates.NodesEntry
-	(*durationpb.Duration)(nil),       // 212: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 213: google.protobuf.Timestamp
-}
+var (
+	file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 212)
+	file_cluster_api_pharosv1_pharos_proto_goTypes  = []any{
+		(*Fault)(nil),                     // 0: pharos.v1.Fault
+		(*Faults)(nil),                    // 1: pharos.v1.Faults
+		(*NotLeader)(nil),                 // 2: pharos.v1.NotLeader
+		(*Uncertain)(nil),                 // 3: pharos.v1.Uncertain
+		(*Outage)(nil),                    // 4: pharos.v1.Outage
+		(*ApplyRequest)(nil),              // 5: pharos.v1.ApplyRequest
+		(*BeginTrialRequest)(nil),         // 6: pharos.v1.BeginTrialRequest
+		(*BeginTrialResponse)(nil),        // 7: pharos.v1.BeginTrialResponse
+		(*EndTrialRequest)(nil),           // 8: pharos.v1.EndTrialRequest
+		(*EndTrialResponse)(nil),          // 9: pharos.v1.EndTrialResponse
+		(*GetTrialRequest)(nil),           // 10: pharos.v1.GetTrialRequest
+		(*GetTrialResponse)(nil),          // 11: pharos.v1.GetTrialResponse
+		(*Trial)(nil),                     // 12: pharos.v1.Trial
+		(*TrialFigure)(nil),               // 13: pharos.v1.TrialFigure
+		(*TrialMeasure)(nil),              // 14: pharos.v1.TrialMeasure
+		(*NodeTrialRequest)(nil),          // 15: pharos.v1.NodeTrialRequest
+		(*NodeTrialResponse)(nil),         // 16: pharos.v1.NodeTrialResponse
+		(*TrialCounts)(nil),               // 17: pharos.v1.TrialCounts
+		(*TrialBucket)(nil),               // 18: pharos.v1.TrialBucket
+		(*PoolServers)(nil),               // 19: pharos.v1.PoolServers
+		(*TrialTrouble)(nil),              // 20: pharos.v1.TrialTrouble
+		(*Change)(nil),                    // 21: pharos.v1.Change
+		(*ApplyResponse)(nil),             // 22: pharos.v1.ApplyResponse
+		(*NodeApplied)(nil),               // 23: pharos.v1.NodeApplied
+		(*SetRequest)(nil),                // 24: pharos.v1.SetRequest
+		(*GetRequest)(nil),                // 25: pharos.v1.GetRequest
+		(*BackupRequest)(nil),             // 26: pharos.v1.BackupRequest
+		(*BackupResponse)(nil),            // 27: pharos.v1.BackupResponse
+		(*HistoryRequest)(nil),            // 28: pharos.v1.HistoryRequest
+		(*HistoryResponse)(nil),           // 29: pharos.v1.HistoryResponse
+		(*HistoryRecord)(nil),             // 30: pharos.v1.HistoryRecord
+		(*AuditLogRequest)(nil),           // 31: pharos.v1.AuditLogRequest
+		(*AuditLogResponse)(nil),          // 32: pharos.v1.AuditLogResponse
+		(*AuditRecord)(nil),               // 33: pharos.v1.AuditRecord
+		(*NodeAuditRequest)(nil),          // 34: pharos.v1.NodeAuditRequest
+		(*NodeAuditResponse)(nil),         // 35: pharos.v1.NodeAuditResponse
+		(*LogsRequest)(nil),               // 36: pharos.v1.LogsRequest
+		(*LogsResponse)(nil),              // 37: pharos.v1.LogsResponse
+		(*LogGap)(nil),                    // 38: pharos.v1.LogGap
+		(*LogEntry)(nil),                  // 39: pharos.v1.LogEntry
+		(*NodeLogsResponse)(nil),          // 40: pharos.v1.NodeLogsResponse
+		(*GetResponse)(nil),               // 41: pharos.v1.GetResponse
+		(*StatusRequest)(nil),             // 42: pharos.v1.StatusRequest
+		(*StatusResponse)(nil),            // 43: pharos.v1.StatusResponse
+		(*KubernetesStatus)(nil),          // 44: pharos.v1.KubernetesStatus
+		(*GetRegistryRequest)(nil),        // 45: pharos.v1.GetRegistryRequest
+		(*RegistryStatus)(nil),            // 46: pharos.v1.RegistryStatus
+		(*RegistryPool)(nil),              // 47: pharos.v1.RegistryPool
+		(*PoolChange)(nil),                // 48: pharos.v1.PoolChange
+		(*AcceptRemovalRequest)(nil),      // 49: pharos.v1.AcceptRemovalRequest
+		(*AcceptRemovalResponse)(nil),     // 50: pharos.v1.AcceptRemovalResponse
+		(*WatchRequest)(nil),              // 51: pharos.v1.WatchRequest
+		(*Event)(nil),                     // 52: pharos.v1.Event
+		(*NodeStatusRequest)(nil),         // 53: pharos.v1.NodeStatusRequest
+		(*NodeStatusResponse)(nil),        // 54: pharos.v1.NodeStatusResponse
+		(*CertificateStatus)(nil),         // 55: pharos.v1.CertificateStatus
+		(*ListCertificatesRequest)(nil),   // 56: pharos.v1.ListCertificatesRequest
+		(*ListCertificatesResponse)(nil),  // 57: pharos.v1.ListCertificatesResponse
+		(*RenewCertificateRequest)(nil),   // 58: pharos.v1.RenewCertificateRequest
+		(*RenewCertificateResponse)(nil),  // 59: pharos.v1.RenewCertificateResponse
+		(*SteeringStatus)(nil),            // 60: pharos.v1.SteeringStatus
+		(*SteeringNode)(nil),              // 61: pharos.v1.SteeringNode
+		(*Reason)(nil),                    // 62: pharos.v1.Reason
+		(*VIPStatus)(nil),                 // 63: pharos.v1.VIPStatus
+		(*ARPStatus)(nil),                 // 64: pharos.v1.ARPStatus
+		(*ARPAddress)(nil),                // 65: pharos.v1.ARPAddress
+		(*SessionStatus)(nil),             // 66: pharos.v1.SessionStatus
+		(*BFDStatus)(nil),                 // 67: pharos.v1.BFDStatus
+		(*Announcement)(nil),              // 68: pharos.v1.Announcement
+		(*RoutingRequest)(nil),            // 69: pharos.v1.RoutingRequest
+		(*RoutingResponse)(nil),           // 70: pharos.v1.RoutingResponse
+		(*NodeRoutingResponse)(nil),       // 71: pharos.v1.NodeRoutingResponse
+		(*BriefRouting)(nil),              // 72: pharos.v1.BriefRouting
+		(*Reasons)(nil),                   // 73: pharos.v1.Reasons
+		(*AddressRoutes)(nil),             // 74: pharos.v1.AddressRoutes
+		(*ListenerStatus)(nil),            // 75: pharos.v1.ListenerStatus
+		(*PoolStatus)(nil),                // 76: pharos.v1.PoolStatus
+		(*ServerStatus)(nil),              // 77: pharos.v1.ServerStatus
+		(*ServerAddress)(nil),             // 78: pharos.v1.ServerAddress
+		(*ExplainRequest)(nil),            // 79: pharos.v1.ExplainRequest
+		(*ExplainResponse)(nil),           // 80: pharos.v1.ExplainResponse
+		(*NodeExplanation)(nil),           // 81: pharos.v1.NodeExplanation
+		(*Member)(nil),                    // 82: pharos.v1.Member
+		(*MembersRequest)(nil),            // 83: pharos.v1.MembersRequest
+		(*MembersResponse)(nil),           // 84: pharos.v1.MembersResponse
+		(*CreateTokenRequest)(nil),        // 85: pharos.v1.CreateTokenRequest
+		(*CreateTokenResponse)(nil),       // 86: pharos.v1.CreateTokenResponse
+		(*RemoveMemberRequest)(nil),       // 87: pharos.v1.RemoveMemberRequest
+		(*RemoveMemberResponse)(nil),      // 88: pharos.v1.RemoveMemberResponse
+		(*ListOperatorsRequest)(nil),      // 89: pharos.v1.ListOperatorsRequest
+		(*ListOperatorsResponse)(nil),     // 90: pharos.v1.ListOperatorsResponse
+		(*OperatorCertificate)(nil),       // 91: pharos.v1.OperatorCertificate
+		(*RevokeOperatorRequest)(nil),     // 92: pharos.v1.RevokeOperatorRequest
+		(*RevokeOperatorResponse)(nil),    // 93: pharos.v1.RevokeOperatorResponse
+		(*SealRequest)(nil),               // 94: pharos.v1.SealRequest
+		(*SealResponse)(nil),              // 95: pharos.v1.SealResponse
+		(*RotateRequest)(nil),             // 96: pharos.v1.RotateRequest
+		(*RotateResponse)(nil),            // 97: pharos.v1.RotateResponse
+		(*RotationMember)(nil),            // 98: pharos.v1.RotationMember
+		(*CreateAPITokenRequest)(nil),     // 99: pharos.v1.CreateAPITokenRequest
+		(*CreateAPITokenResponse)(nil),    // 100: pharos.v1.CreateAPITokenResponse
+		(*ListAPITokensRequest)(nil),      // 101: pharos.v1.ListAPITokensRequest
+		(*ListAPITokensResponse)(nil),     // 102: pharos.v1.ListAPITokensResponse
+		(*APIToken)(nil),                  // 103: pharos.v1.APIToken
+		(*RevokeAPITokenRequest)(nil),     // 104: pharos.v1.RevokeAPITokenRequest
+		(*RevokeAPITokenResponse)(nil),    // 105: pharos.v1.RevokeAPITokenResponse
+		(*DrainRequest)(nil),              // 106: pharos.v1.DrainRequest
+		(*DrainResponse)(nil),             // 107: pharos.v1.DrainResponse
+		(*ExplainRemovalRequest)(nil),     // 108: pharos.v1.ExplainRemovalRequest
+		(*ExplainRemovalResponse)(nil),    // 109: pharos.v1.ExplainRemovalResponse
+		(*UndrainRequest)(nil),            // 110: pharos.v1.UndrainRequest
+		(*UndrainResponse)(nil),           // 111: pharos.v1.UndrainResponse
+		(*DrainSiteRequest)(nil),          // 112: pharos.v1.DrainSiteRequest
+		(*DrainSiteResponse)(nil),         // 113: pharos.v1.DrainSiteResponse
+		(*UndrainSiteRequest)(nil),        // 114: pharos.v1.UndrainSiteRequest
+		(*UndrainSiteResponse)(nil),       // 115: pharos.v1.UndrainSiteResponse
+		(*RegisterRequest)(nil),           // 116: pharos.v1.RegisterRequest
+		(*RegisterResponse)(nil),          // 117: pharos.v1.RegisterResponse
+		(*ListServersRequest)(nil),        // 118: pharos.v1.ListServersRequest
+		(*ListServersResponse)(nil),       // 119: pharos.v1.ListServersResponse
+		(*Server)(nil),                    // 120: pharos.v1.Server
+		(*ServerOnNode)(nil),              // 121: pharos.v1.ServerOnNode
+		(*Unasked)(nil),                   // 122: pharos.v1.Unasked
+		(*OperateServersRequest)(nil),     // 123: pharos.v1.OperateServersRequest
+		(*OperateServersResponse)(nil),    // 124: pharos.v1.OperateServersResponse
+		(*UnhealthyServer)(nil),           // 125: pharos.v1.UnhealthyServer
+		(*WaitAppliedRequest)(nil),        // 126: pharos.v1.WaitAppliedRequest
+		(*ActiveClaim)(nil),               // 127: pharos.v1.ActiveClaim
+		(*WaitAppliedResponse)(nil),       // 128: pharos.v1.WaitAppliedResponse
+		(*SubmitRequest)(nil),             // 129: pharos.v1.SubmitRequest
+		(*SubmitResponse)(nil),            // 130: pharos.v1.SubmitResponse
+		(*BuildRequest)(nil),              // 131: pharos.v1.BuildRequest
+		(*BuildResponse)(nil),             // 132: pharos.v1.BuildResponse
+		(*StandingRequest)(nil),           // 133: pharos.v1.StandingRequest
+		(*StandingResponse)(nil),          // 134: pharos.v1.StandingResponse
+		(*KnownCertificates)(nil),         // 135: pharos.v1.KnownCertificates
+		(*ShareCertificatesRequest)(nil),  // 136: pharos.v1.ShareCertificatesRequest
+		(*ShareCertificatesResponse)(nil), // 137: pharos.v1.ShareCertificatesResponse
+		(*VouchRequest)(nil),              // 138: pharos.v1.VouchRequest
+		(*VouchResponse)(nil),             // 139: pharos.v1.VouchResponse
+		(*ExpelRequest)(nil),              // 140: pharos.v1.ExpelRequest
+		(*ExpelResponse)(nil),             // 141: pharos.v1.ExpelResponse
+		(*DrillFault)(nil),                // 142: pharos.v1.DrillFault
+		(*BeginDrillRequest)(nil),         // 143: pharos.v1.BeginDrillRequest
+		(*BeginDrillResponse)(nil),        // 144: pharos.v1.BeginDrillResponse
+		(*Guard)(nil),                     // 145: pharos.v1.Guard
+		(*RenewDrillRequest)(nil),         // 146: pharos.v1.RenewDrillRequest
+		(*RenewDrillResponse)(nil),        // 147: pharos.v1.RenewDrillResponse
+		(*EndDrillRequest)(nil),           // 148: pharos.v1.EndDrillRequest
+		(*EndDrillResponse)(nil),          // 149: pharos.v1.EndDrillResponse
+		(*InjectFaultRequest)(nil),        // 150: pharos.v1.InjectFaultRequest
+		(*RenewFaultRequest)(nil),         // 151: pharos.v1.RenewFaultRequest
+		(*RevertFaultRequest)(nil),        // 152: pharos.v1.RevertFaultRequest
+		(*ListFaultsRequest)(nil),         // 153: pharos.v1.ListFaultsRequest
+		(*ListFaultsResponse)(nil),        // 154: pharos.v1.ListFaultsResponse
+		(*FaultStatus)(nil),               // 155: pharos.v1.FaultStatus
+		(*NodeFaultRequest)(nil),          // 156: pharos.v1.NodeFaultRequest
+		(*DenyRequest)(nil),               // 157: pharos.v1.DenyRequest
+		(*DenyResponse)(nil),              // 158: pharos.v1.DenyResponse
+		(*AllowRequest)(nil),              // 159: pharos.v1.AllowRequest
+		(*AllowResponse)(nil),             // 160: pharos.v1.AllowResponse
+		(*ListDeniedRequest)(nil),         // 161: pharos.v1.ListDeniedRequest
+		(*ListDeniedResponse)(nil),        // 162: pharos.v1.ListDeniedResponse
+		(*Denial)(nil),                    // 163: pharos.v1.Denial
+		(*ConnectionsRequest)(nil),        // 164: pharos.v1.ConnectionsRequest
+		(*ConnectionsResponse)(nil),       // 165: pharos.v1.ConnectionsResponse
+		(*Connection)(nil),                // 166: pharos.v1.Connection
+		(*UnlistedConnections)(nil),       // 167: pharos.v1.UnlistedConnections
+		(*TopClientsRequest)(nil),         // 168: pharos.v1.TopClientsRequest
+		(*TopClientsResponse)(nil),        // 169: pharos.v1.TopClientsResponse
+		(*NodeClientsResponse)(nil),       // 170: pharos.v1.NodeClientsResponse
+		(*ClientLoad)(nil),                // 171: pharos.v1.ClientLoad
+		(*ActivityRequest)(nil),           // 172: pharos.v1.ActivityRequest
+		(*ActivityResponse)(nil),          // 173: pharos.v1.ActivityResponse
+		(*Activity)(nil),                  // 174: pharos.v1.Activity
+		(*NodeFigures)(nil),               // 175: pharos.v1.NodeFigures
+		(*ActivityMoment)(nil),            // 176: pharos.v1.ActivityMoment
+		(*ActivityFigures)(nil),           // 177: pharos.v1.ActivityFigures
+		(*NodeActivityResponse)(nil),      // 178: pharos.v1.NodeActivityResponse
+		(*ActivitySpan)(nil),              // 179: pharos.v1.ActivitySpan
+		(*NodeActivity)(nil),              // 180: pharos.v1.NodeActivity
+		(*ActivityCounts)(nil),            // 181: pharos.v1.ActivityCounts
+		(*ListCachesRequest)(nil),         // 182: pharos.v1.ListCachesRequest
+		(*ListCachesResponse)(nil),        // 183: pharos.v1.ListCachesResponse
+		(*NodeCachesResponse)(nil),        // 184: pharos.v1.NodeCachesResponse
+		(*CacheStatus)(nil),               // 185: pharos.v1.CacheStatus
+		(*WAFReportRequest)(nil),          // 186: pharos.v1.WAFReportRequest
+		(*WAFReportResponse)(nil),         // 187: pharos.v1.WAFReportResponse
+		(*NodeWAFReportResponse)(nil),     // 188: pharos.v1.NodeWAFReportResponse
+		(*WAFFinding)(nil),                // 189: pharos.v1.WAFFinding
+		(*PurgeCacheRequest)(nil),         // 190: pharos.v1.PurgeCacheRequest
+		(*PurgeCacheResponse)(nil),        // 191: pharos.v1.PurgeCacheResponse
+		(*NodePurgeResponse)(nil),         // 192: pharos.v1.NodePurgeResponse
+		(*ExplainPathRequest)(nil),        // 193: pharos.v1.ExplainPathRequest
+		(*ExplainPathResponse)(nil),       // 194: pharos.v1.ExplainPathResponse
+		(*PathExplanation)(nil),           // 195: pharos.v1.PathExplanation
+		(*RouteLook)(nil),                 // 196: pharos.v1.RouteLook
+		(*StepLook)(nil),                  // 197: pharos.v1.StepLook
+		(*PathPool)(nil),                  // 198: pharos.v1.PathPool
+		(*PathServer)(nil),                // 199: pharos.v1.PathServer
+		(*CompareRequestsRequest)(nil),    // 200: pharos.v1.CompareRequestsRequest
+		(*CompareRequestsResponse)(nil),   // 201: pharos.v1.CompareRequestsResponse
+		(*RequestMove)(nil),               // 202: pharos.v1.RequestMove
+		(*RequestDestination)(nil),        // 203: pharos.v1.RequestDestination
+		(*NodeRequestsRequest)(nil),       // 204: pharos.v1.NodeRequestsRequest
+		(*NodeRequestsResponse)(nil),      // 205: pharos.v1.NodeRequestsResponse
+		nil,                               // 206: pharos.v1.NodeAuditRequest.AfterEntry
+		nil,                               // 207: pharos.v1.NodeAuditResponse.LastEntry
+		nil,                               // 208: pharos.v1.NodeAuditResponse.LinesEntry
+		nil,                               // 209: pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
+		nil,                               // 210: pharos.v1.WaitAppliedResponse.ListenerErrorsEntry
+		nil,                               // 211: pharos.v1.KnownCertificates.NodesEntry
+		(*durationpb.Duration)(nil),       // 212: google.protobuf.Duration
+		(*timestamppb.Timestamp)(nil),     // 213: google.protobuf.Timestamp
+	}
+)
+
 var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	0,   // 0: pharos.v1.Faults.faults:type_name -> pharos.v1.Fault
 	212, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration

@@ -66,7 +66,7 @@ func (s Scope) Members(all []*pharosv1.Member) (out []*pharosv1.Member) {
 			Name: m.GetName(), ControlAddress: m.GetControlAddress(), Addresses: m.GetAddresses(), Alive: m.GetAlive(), Ready: m.GetReady(), Draining: m.GetDraining(),
 			Voter: m.GetVoter(), Leader: m.GetLeader(), AppliedVersion: m.GetAppliedVersion(), Load: m.GetLoad(), ClockOffset: m.GetClockOffset(),
 			NeedsUpgrade: m.GetNeedsUpgrade(), LogFailed: m.GetLogFailed(), Error: m.GetError(), Leaving: m.GetLeaving(),
-			Problems: s.messages(m.GetProblems()),
+			Problems: s.messages(m.GetProblems()), SoftwareVersion: m.GetSoftwareVersion(),
 		})
 	}
 	return out

@@ -52,20 +52,19 @@ if [ $# -gt 1 ]; then
 	exit
 fi
 
-# The version comes from git, also where GOFLAGS turns that off.
+# The commit comes from git, also where GOFLAGS turns that off.
 rm -f "$dir"/pharos[-_]* "$dir"/SHA256SUMS
 for arch in amd64 arm64; do
 	(cd "$top" && CGO_ENABLED=0 GOOS=linux GOARCH=$arch "$GO" build -buildvcs=auto -trimpath -ldflags '-s -w' -o "$work/pharos-$arch" ./cmd/pharos)
 done
 own=$work/pharos-$("$GO" env GOHOSTARCH)
 [ -e "$own" ] || { own=$work/pharos-own; (cd "$top" && CGO_ENABLED=0 "$GO" build -buildvcs=auto -trimpath -o "$own" ./cmd/pharos); }
-version=$("$own" version -o json | sed -n 's/.*"version": *"\([^"]*\)".*/\1/p')
-[ "$version" != dev ] || { echo "Go cannot determine the version: build the packages in a clone of the repository, not in a worktree or an unpacked archive" >&2; exit 1; }
+version=$(<"$here/../VERSION")
 texts "$own"
 for arch in amd64 arm64; do
 	parts "$work/pharos-$arch" "$arch"
 	for format in deb rpm; do pack $format $arch "$work/pharos-$arch" "$version"; done
-	(cd "$top" && "$GO" run ./cmd/pharos/packaging/image "$work/pharos-$arch" $arch "$version" "$dir/pharos_${version#v}_$arch.image.tar")
-	cp "$work/$arch/pharos.spdx.json" "$dir/pharos_${version#v}_$arch.spdx.json"
+	(cd "$top" && "$GO" run ./cmd/pharos/packaging/image "$work/pharos-$arch" $arch "$version" "$dir/pharos_${version}_$arch.image.tar")
+	cp "$work/$arch/pharos.spdx.json" "$dir/pharos_${version}_$arch.spdx.json"
 done
 (cd "$dir" && sha256sum pharos* >SHA256SUMS && cat SHA256SUMS)

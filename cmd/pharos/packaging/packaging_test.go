@@ -46,7 +46,8 @@ func clone(t *testing.T) (dir string) {
 	} {
 		output(t, dir, nil, "git", "config", key, value)
 	}
-	write(t, dir, "CHANGELOG.md", "# Changelog\n\n## Unreleased\n\n**Upgrading**\n\n- Nothing to do: [page](a/b.md#c).\n")
+	write(t, dir, "cmd/pharos/VERSION", "0.9.0\n")
+	write(t, dir, "CHANGELOG.md", "# Changelog\n\n## 0.9.0\n\n**Upgrading**\n\n- Nothing to do: [page](a/b.md#c).\n")
 	commit(t, dir)
 	return dir
 }
@@ -84,21 +85,19 @@ func TestReleasesThatAreRefused(t *testing.T) {
 		prepare       func()
 		want          string
 	}{
-		{"no version", "", nil, "make release VERSION=v1.2.3"},
-		{"one without v", "1.2.3", nil, "is not a version"},
-		{"one with a leading zero", "v1.02.3", nil, "is not a version"},
-		{"the last one", "v0.4.0", nil, "is not newer than v0.4.0"},
-		{"an earlier one", "v0.3.9", nil, "is not newer than v0.4.0"},
-		{"a candidate of the last one", "v0.4.0-rc.2", nil, "is not newer than v0.4.0"},
-		{"one that Go would not find", "v2.0.0", nil, "must end with /v2"},
-		{"checks that fail", "v0.5.0", nil, "No rule to make target"},
-		{"files that changed", "v0.5.0", func() { write(t, dir, "README.md", "new") }, "not committed"},
-		{"nothing new", "v0.5.0", func() {
-			write(t, dir, "CHANGELOG.md", "# Changelog\n\n## Unreleased\n\n## v0.4.0 (2026-01-01)\n\n- Old.\n")
-			commit(t, dir)
-		}, "no entry under Unreleased"},
+		{"one with v", "v1.2.3", nil, "is not a version"},
+		{"one with a leading zero", "1.02.3", nil, "is not a version"},
+		{"the last one", "0.4.0", nil, "is not newer than v0.4.0"},
+		{"an earlier one", "0.3.9", nil, "is not newer than v0.4.0"},
+		{"a candidate of the last one", "0.4.0-rc.2", nil, "is not newer than v0.4.0"},
+		{"one that Go would not find", "2.0.0", nil, "must end with /v2"},
+		{"nothing new", "0.5.0", nil, "no entry under 0.5.0"},
+		{"checks that fail", "0.9.0", nil, "No rule to make target"},
+		{"files that changed", "0.9.1", func() { write(t, dir, "README.md", "new") }, "not committed"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			write(t, dir, "cmd/pharos/VERSION", tt.version+"\n")
+			commit(t, dir)
 			if tt.prepare != nil {
 				tt.prepare()
 			}
@@ -106,7 +105,7 @@ func TestReleasesThatAreRefused(t *testing.T) {
 				return output(t, dir, nil, "git", "log", "-1", "--format=%H %D") + output(t, dir, nil, "git", "status", "--porcelain")
 			}
 			before := state()
-			cmd := exec.Command("make", "release", "VERSION="+tt.version, "CHECKS=a-target-that-is-missing")
+			cmd := exec.Command("make", "release", "CHECKS=a-target-that-is-missing")
 			cmd.Dir = dir
 			out, err := cmd.CombinedOutput()
 			if err == nil || !strings.Contains(string(out), tt.want) {
@@ -128,7 +127,7 @@ func TestRelease(t *testing.T) {
 	dir, packages := clone(t), t.TempDir()
 	// The checks of a release run this test, so this release must have none. An argument of make overrides the
 	// CHECKS that the outer release has left in the environment.
-	said := output(t, dir, nil, "make", "release", "VERSION=v0.9.0", "CHECKS=", "PACKAGE_DIR="+packages)
+	said := output(t, dir, nil, "make", "release", "CHECKS=", "PACKAGE_DIR="+packages)
 	if !strings.Contains(said, "git push origin") {
 		t.Errorf("it does not say how to publish:\n%s", said)
 	}
@@ -136,11 +135,8 @@ func TestRelease(t *testing.T) {
 		t.Errorf("the last commit is %s", got)
 	}
 	notes, err := os.ReadFile(filepath.Join(packages, "NOTES.md"))
-	if err != nil || !strings.Contains(string(notes), "# Pharos v0.9.0\n\n**Upgrading**\n\n- Nothing to do: [page](https://github.com/pharos-lb/pharos/blob/v0.9.0/a/b.md#c).\n") {
+	if err != nil || !strings.Contains(string(notes), "# Pharos 0.9.0\n\n**Upgrading**\n\n- Nothing to do: [page](https://github.com/pharos-lb/pharos/blob/v0.9.0/a/b.md#c).\n") {
 		t.Errorf("the notes are %q, %v", notes, err)
-	}
-	if log := output(t, dir, nil, "cat", "CHANGELOG.md"); !strings.Contains(log, "## Unreleased\n\n## v0.9.0 (") {
-		t.Errorf("the changelog is\n%s", log)
 	}
 
 	again, packagesAgain := filepath.Join(t.TempDir(), "elsewhere"), t.TempDir()
@@ -159,7 +155,7 @@ func TestRelease(t *testing.T) {
 		"GIT_CONFIG_KEY_0=url." + dir + ".insteadOf", "GIT_CONFIG_VALUE_0=https://github.com/pharos-lb/pharos",
 	}, "go", "install", "github.com/pharos-lb/pharos/cmd/pharos@v0.9.0")
 	var view struct{ Version string }
-	if err := json.Unmarshal([]byte(output(t, bin, nil, "./pharos", "version", "-o", "json")), &view); err != nil || view.Version != "v0.9.0" {
+	if err := json.Unmarshal([]byte(output(t, bin, nil, "./pharos", "version", "-o", "json")), &view); err != nil || view.Version != "0.9.0" {
 		t.Errorf("go install gives version %q, %v", view.Version, err)
 	}
 }

@@ -139,7 +139,7 @@ func inheritedTable(w io.Writer, all []inherit.Inherited) {
 		title string
 	}{
 		{false, "These routes add a guard, and inherit others:"},
-		{true, "These are plain routes, or inside one. If release 01cd5b9a stored them, they inherit only once this document is applied:"},
+		{true, "These are plain routes, or inside one. If release 0.3.0 stored them, they inherit only once this document is applied:"},
 	} {
 		some := slices.DeleteFunc(slices.Clone(all), func(one inherit.Inherited) bool { return one.Plain != kind.plain })
 		if len(some) > 0 {

@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"runtime"
+	"runtime/debug"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
@@ -52,12 +54,29 @@ func newVersionCommand(o *cli.Options) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			view := struct {
 				Version  string `json:"version"`
+				Commit   string `json:"commit,omitempty"`
 				Go       string `json:"go"`
 				Platform string `json:"platform"`
-			}{cmd.Root().Version, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
+			}{cmd.Root().Version, commit(), runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
 			return o.Show(cmd, view, func(w io.Writer) {
-				fmt.Fprintf(w, "pharos %s (%s, %s)\n", view.Version, view.Go, view.Platform)
+				details := []string{view.Go, view.Platform}
+				if view.Commit != "" {
+					details = append(details, fmt.Sprintf("commit %.12s", view.Commit))
+				}
+				fmt.Fprintf(w, "pharos %s (%s)\n", view.Version, strings.Join(details, ", "))
 			})
 		},
 	}
+}
+
+// commit returns the commit that the program was built from, or "" if that was not in a clone. It tells builds of one version apart.
+func commit() string {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, s := range info.Settings {
+			if s.Key == "vcs.revision" {
+				return s.Value
+			}
+		}
+	}
+	return ""
 }

@@ -1,8 +1,12 @@
 package views
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
@@ -16,19 +20,20 @@ func JoinCommand(address, token string) string {
 
 // Member is a node of the cluster, as the queried node sees it.
 type Member struct {
-	Name           string   `json:"name"`
-	Address        string   `json:"address"` // control address
-	Addresses      []string `json:"addresses,omitempty"`
-	Alive          bool     `json:"alive"`
-	Ready          bool     `json:"ready"`
-	Draining       bool     `json:"draining"`
-	Voter          bool     `json:"voter"`
-	Leader         bool     `json:"leader"`
-	AppliedVersion uint64   `json:"applied_version"`
-	Load           float64  `json:"load"`
-	ClockOffset    string   `json:"clock_offset"`
-	NeedsUpgrade   bool     `json:"needs_upgrade,omitempty"`
-	LogFailed      bool     `json:"log_failed,omitempty"`
+	Name            string   `json:"name"`
+	Address         string   `json:"address"` // control address
+	Addresses       []string `json:"addresses,omitempty"`
+	Alive           bool     `json:"alive"`
+	Ready           bool     `json:"ready"`
+	Draining        bool     `json:"draining"`
+	Voter           bool     `json:"voter"`
+	Leader          bool     `json:"leader"`
+	AppliedVersion  uint64   `json:"applied_version"`
+	Load            float64  `json:"load"`
+	ClockOffset     string   `json:"clock_offset"`
+	SoftwareVersion string   `json:"software_version,omitempty"`
+	NeedsUpgrade    bool     `json:"needs_upgrade,omitempty"`
+	LogFailed       bool     `json:"log_failed,omitempty"`
 }
 
 // MembersOf converts the API's messages.
@@ -37,7 +42,7 @@ func MembersOf(list []*pharosv1.Member) []Member {
 		return Member{
 			Name: m.GetName(), Address: m.GetControlAddress(), Addresses: m.GetAddresses(),
 			Alive: m.GetAlive(), Ready: m.GetReady(), Draining: m.GetDraining(), Voter: m.GetVoter(), Leader: m.GetLeader(),
-			AppliedVersion: m.GetAppliedVersion(), Load: m.GetLoad(),
+			AppliedVersion: m.GetAppliedVersion(), Load: m.GetLoad(), SoftwareVersion: m.GetSoftwareVersion(),
 			ClockOffset: m.GetClockOffset().AsDuration().Round(time.Millisecond).String(), NeedsUpgrade: m.GetNeedsUpgrade(), LogFailed: m.GetLogFailed(),
 		}
 	})
@@ -74,15 +79,35 @@ func (m Member) role() string {
 	}
 }
 
+func (m Member) software() string { return cmp.Or(m.SoftwareVersion, "unknown") }
+
+// mixedVersions says which members run which version of Pharos, or returns "" if all living ones run the same.
+func mixedVersions(members []Member) string {
+	nodes := map[string][]string{}
+	for _, m := range members {
+		if m.Alive && m.SoftwareVersion != "" {
+			nodes[m.SoftwareVersion] = append(nodes[m.SoftwareVersion], m.Name)
+		}
+	}
+	if len(nodes) < 2 {
+		return ""
+	}
+	var all []string
+	for _, version := range slices.Sorted(maps.Keys(nodes)) {
+		all = append(all, version+" on "+strings.Join(nodes[version], ", "))
+	}
+	return "the cluster is mixed, with " + strings.Join(all, " and ") + ": finish the upgrade"
+}
+
 // MemberTable writes a row for each member.
 func MemberTable(w io.Writer, members []Member) {
-	cli.Row(w, "NAME", "ADDRESS", "STATE", "ROLE", "VERSION", "LOAD", "CLOCK")
+	cli.Row(w, "NAME", "ADDRESS", "STATE", "ROLE", "VERSION", "LOAD", "CLOCK", "SOFTWARE")
 	for _, m := range members {
 		if !m.Alive {
-			cli.Row(w, m.Name, m.Address, m.state(), m.role(), "", "", "")
+			cli.Row(w, m.Name, m.Address, m.state(), m.role(), "", "", "", "")
 			continue
 		}
-		cli.Row(w, m.Name, m.Address, m.state(), m.role(), m.AppliedVersion, fmt.Sprintf("%.2f", m.Load), m.ClockOffset)
+		cli.Row(w, m.Name, m.Address, m.state(), m.role(), m.AppliedVersion, fmt.Sprintf("%.2f", m.Load), m.ClockOffset, m.software())
 	}
 }
 

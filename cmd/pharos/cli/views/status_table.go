@@ -42,7 +42,11 @@ func serverCounts(pools []Pool) string {
 // Table writes the status for people.
 func (v Status) Table(w io.Writer) {
 	cli.Row(w, "node", v.Node)
-	cli.Row(w, "software", v.SoftwareVersion)
+	if mixed := mixedVersions(v.Members); mixed != "" {
+		cli.Row(w, "software", v.SoftwareVersion+"; "+mixed)
+	} else {
+		cli.Row(w, "software", v.SoftwareVersion)
+	}
 	cli.Row(w, "engine", v.Engine)
 	cli.Row(w, "started", cli.Time(v.Started))
 	cli.Row(w, "leader", cmp.Or(v.Leader, "none: the configuration cannot be changed; traffic is still served"))
