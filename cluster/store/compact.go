@@ -13,7 +13,7 @@ import (
 
 // heavyLog is the size of log entries, in bytes, after which a snapshot is taken, even if there
 // are only a few entries. A node that starts, or that comes back after a while, reads all
-// entries since the last snapshot into memory, faster than it can apply them (raft v1.7.3,
+// entries since the last snapshot into memory, faster than it can apply them (raft v1.8.0,
 // processLogs).
 const heavyLog = 16 << 20
 

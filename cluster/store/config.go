@@ -91,7 +91,7 @@ type Config struct {
 	// NoCommitNotifier turns the commitNotifier off, for benchmarks that compare.
 	NoCommitNotifier bool
 	// inFlight is how many AppendEntries requests may be under way to one follower. It is
-	// always 1, except in the benchmark that compares it with 2. With 2, raft v1.7.3 pipelines
+	// always 1, except in the benchmark that compares it with 2. With 2, raft v1.8.0 pipelines
 	// the requests (net_transport.go), and its pipeline can lock up: when a follower refuses an
 	// entry, pipelineDecode ends. Then netPipeline.decodeResponses waits for ever to hand over
 	// the next answer, and AppendEntries waits for decodeResponses. The follower gets nothing

@@ -17,7 +17,7 @@ type logCache struct {
 }
 
 // lastRead has the large entry that was read last. An idle leader asks for its newest entry several times a second for
-// each follower, to learn its term (raft v1.7.3, setPreviousLog). With 3 MB, that took 15 % of a core.
+// each follower, to learn its term (raft v1.8.0, setPreviousLog). With 3 MB, that took 15 % of a core.
 type lastRead = atomic.Pointer[raft.Log]
 
 const (

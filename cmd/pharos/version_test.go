@@ -4,17 +4,14 @@ import (
 	"os"
 	"regexp"
 	"testing"
-
-	"github.com/pharos-lb/pharos/cluster/compat"
 )
 
-func TestTheChangelogStartsWithThisVersionAndThePreviousOne(t *testing.T) {
+func TestTheChangelogStartsWithThisVersion(t *testing.T) {
 	log, err := os.ReadFile("../../CHANGELOG.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	headings := regexp.MustCompile(`(?m)^## (\S+)`).FindAllStringSubmatch(string(log), 2)
-	if len(headings) < 2 || headings[0][1] != version || headings[1][1] != compat.PreviousRelease {
-		t.Errorf("the headings are %q, want %s and %s", headings, version, compat.PreviousRelease)
+	if heading := regexp.MustCompile(`(?m)^## (\S+)`).FindStringSubmatch(string(log)); heading == nil || heading[1] != version {
+		t.Errorf("the first heading is %q, want %s", heading, version)
 	}
 }

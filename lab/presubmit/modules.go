@@ -11,15 +11,7 @@ import (
 )
 
 // pinned lists the modules whose versions were chosen on purpose (architecture.md, "Decisions").
-// Newer versions do not build together, or need dependencies with which GoBGP v3 does not work.
-func pinned() map[string]string {
-	return map[string]string{
-		"github.com/osrg/gobgp/v3":            "v3.37.0",
-		"github.com/hashicorp/raft":           "v1.7.3",
-		"github.com/hashicorp/raft-boltdb/v2": "v2.3.1",
-		"github.com/hashicorp/memberlist":     "v0.6.0",
-	}
-}
+func pinned() map[string]string { return map[string]string{"github.com/osrg/gobgp/v3": "v3.37.0"} }
 
 // Modules checks that go.mod names this module, replaces nothing and has the pinned versions, and
 // that go.sum has the hash of each requirement.

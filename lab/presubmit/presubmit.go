@@ -134,7 +134,7 @@ func PackageComments(root string) (Report, error) {
 // The top level of the tree is fixed. Names that begin with a dot are free.
 var (
 	topFolders = []string{"cmd", "node", "bgp", "vip", "proxy", "cluster", "lab"}
-	topFiles   = []string{"go.mod", "go.sum", "Makefile", "README.md", "CHANGELOG.md", "LICENSE"}
+	topFiles   = []string{"go.mod", "go.sum", "Makefile", "README.md", "CHANGELOG.md", "LICENSE", "SECURITY.md"}
 )
 
 // Layout checks that the top level has only the fixed directories and files, and the names in

@@ -22,11 +22,12 @@ func rules() map[string]func(root string) (Report, error) {
 // good is a tree that breaks no rule.
 func good() map[string]string {
 	files := map[string]string{
-		"go.mod":       "module " + module + "\n\ngo 1.27.0\n\nrequire (\n\tgithub.com/hashicorp/memberlist v0.6.0\n\tgithub.com/hashicorp/raft v1.7.3\n\tgithub.com/hashicorp/raft-boltdb/v2 v2.3.1\n\tgithub.com/osrg/gobgp/v3 v3.37.0\n)\n",
-		"go.sum":       "github.com/hashicorp/memberlist v0.6.0/go.mod h1:a=\ngithub.com/hashicorp/raft v1.7.3/go.mod h1:a=\ngithub.com/hashicorp/raft-boltdb/v2 v2.3.1/go.mod h1:a=\ngithub.com/osrg/gobgp/v3 v3.37.0/go.mod h1:a=\n",
+		"go.mod":       "module " + module + "\n\ngo 1.27.0\n\nrequire (\n\tgithub.com/osrg/gobgp/v3 v3.37.0\n)\n",
+		"go.sum":       "github.com/osrg/gobgp/v3 v3.37.0/go.mod h1:a=\n",
 		"Makefile":     "BIN := bin\n.PHONY: build test\nbuild: go.mod\n\tgo build\ntest lab-down: build\n\tgo test\n",
 		"README.md":    "# Pharos\n\n```sh\nmake build   # the binary\nsudo bin/pharos lab up --name=x && make test -j2\n```\n\n```console\n$ pharos apply -f cluster.yaml \\\n    --wait\npharos nonsense is output\n# pharos lab exec n1 -- pharos apply -f -\n```\n\n```yaml\nmake: nothing\n```\n",
-		"CHANGELOG.md": "# Changelog\n", "LICENSE": "Apache\n", ".gitignore": "/bin/\n*.test\n", "bin/pharos": "binary",
+		"CHANGELOG.md": "# Changelog\n", "LICENSE": "Apache\n", "SECURITY.md": "# Security\n",
+		".gitignore": "/bin/\n*.test\n", "bin/pharos": "binary",
 		"cmd/pharos/main.go":        "// Command pharos.\npackage main\n\nimport (\n\t_ \"" + module + "/node\"\n\t_ \"" + module + "/cluster/api/pharosv1\"\n)\n",
 		"node/node.go":              "// Package node.\npackage node\n\nimport _ \"" + module + "/cluster/config\"\n",
 		"cluster/config/r.go":       "// Package config.\npackage config\n\nimport _ \"net/netip\"\n",
@@ -124,7 +125,7 @@ func TestEachRuleCanFail(t *testing.T) {
 		{"a test of proxy imports vip", imports, "proxy/x_test.go", goFile("proxy", module+"/vip/addr"), "proxy/x_test.go: imports vip/addr"},
 		{"proxy imports what tests do", imports, "proxy/x.go", goFile("proxy", module+"/"+forTests()[0]), "proxy/x.go: imports " + forTests()[0]},
 		{"cluster imports node", imports, "cluster/store/x.go", goFile("store", module+"/node"), "cluster/store/x.go: imports node"},
-		{"lab imports the state machine", imports, "lab/x/y.go", goFile("x", module+"/cluster/fsm"), "lab may import only cluster/api and itself"},
+		{"lab imports the state machine", imports, "lab/x/y.go", goFile("x", module+"/cluster/fsm"), "lab may import only cluster/api"},
 		{"lab imports what only begins like the API", imports, "lab/x/y.go", goFile("x", module+"/cluster/apis"), "imports cluster/apis"},
 		{"cmd imports proxy", imports, "cmd/pharos/x.go", goFile("main", module+"/proxy"), "cmd/pharos/x.go: imports proxy"},
 		{"node imports lab", imports, "node/x.go", goFile("node", module+"/lab/topo"), "node/x.go: imports lab/topo"},

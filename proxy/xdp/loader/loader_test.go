@@ -35,7 +35,7 @@ func answerOnce(t *testing.T) <-chan error {
 	return result
 }
 
-func TestAnswers(t *testing.T) {
+func TestAnswersOfTheLoader(t *testing.T) {
 	known := []string{refusing.id()}
 	newer := []string{refusing.id(), Object{Name: refusing.Name, ELF: []byte("2")}.id()}
 	for _, row := range []struct {
