@@ -1,6 +1,7 @@
 package portfilter
 
 import (
+	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -63,10 +64,19 @@ func hasNATChains() (bool, error) {
 	}), err
 }
 
-// hasLegacyNAT reports whether iptables-legacy has a NAT table. The kernel sends no notifications about it.
+// hasLegacyNAT reports whether iptables-legacy may have a NAT table. The kernel sends no notifications about it.
 func hasLegacyNAT() bool {
 	return slices.ContainsFunc([]string{"ip_tables_names", "ip6_tables_names"}, func(file string) bool {
-		names, _ := os.ReadFile("/proc/thread-self/net/" + file) // The file is missing unless iptables-legacy was used.
+		names, err := os.ReadFile("/proc/thread-self/net/" + file) // The file is missing unless iptables-legacy was used.
+		if errors.Is(err, os.ErrPermission) {
+			// Only root may read it. Each NAT rule turns connection tracking on, and once that is on, natPin costs little.
+			return tracksConnections()
+		}
 		return slices.Contains(strings.Fields(string(names)), "nat")
 	})
+}
+
+func tracksConnections() bool {
+	count, err := os.ReadFile("/proc/sys/net/netfilter/nf_conntrack_count")
+	return err == nil && strings.TrimSpace(string(count)) != "0"
 }

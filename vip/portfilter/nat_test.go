@@ -2,6 +2,7 @@ package portfilter
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"os/exec"
@@ -11,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/vishvananda/netns"
+	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/vip/netnstest"
 )
@@ -48,8 +50,11 @@ func (n *network) container() (stop func()) {
 }
 
 func TestPublishedPortsGetNoTrafficOfAVIP(t *testing.T) {
-	for _, iptables := range []string{"-nft", "-legacy"} {
-		t.Run(iptables, func(t *testing.T) {
+	for _, row := range []struct {
+		iptables string
+		user     int // of the filter's access to files
+	}{{"-nft", 0}, {"-legacy", 0}, {"-legacy", 65534}} {
+		t.Run(fmt.Sprint(row), func(t *testing.T) {
 			netnstest.Need(t)
 			runtime.LockOSThread() // A legacy table cannot be removed, so it gets a namespace that ends with this thread.
 			own := must(netns.New())
@@ -62,17 +67,22 @@ func TestPublishedPortsGetNoTrafficOfAVIP(t *testing.T) {
 				open.Ports[Port{vip, TCP, 80}], open.Ports[Port{vip, UDP, 80}] = true, true
 			}
 			n.serve("80")
+			keep := func() {
+				_ = unix.Setfsuid(row.user) // This changes only the thread, and never reports an error.
+				n.filter.Keep()
+				_ = unix.Setfsuid(0)
+			}
 			n.filter.Allow(open)
-			n.filter.Keep()
+			keep()
 			if table := n.run("nft", "list table inet pharos_n1"); strings.Contains(table, "dnat ip") {
 				t.Errorf("the table turns connection tracking on, although nothing uses NAT:\n%s", table)
 			}
 			stop := n.container()
-			n.publish(iptables, "3000")
-			n.publish(iptables, "80")
+			n.publish(row.iptables, "3000")
+			n.publish(row.iptables, "80")
 			for _, noticed := range []bool{false, true} {
 				if noticed {
-					n.filter.Keep()
+					keep()
 				}
 				for _, transport := range []string{"tcp", "udp"} {
 					n.expect(transport, "3000", false)
