@@ -15,6 +15,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/fsm"
 	"github.com/pharos-lb/pharos/cluster/store"
 	"github.com/pharos-lb/pharos/node/announce"
+	"github.com/pharos-lb/pharos/node/bpfloader"
 	"github.com/pharos-lb/pharos/node/datadir"
 	"github.com/pharos-lb/pharos/node/discovery"
 	"github.com/pharos-lb/pharos/node/handover"
@@ -24,6 +25,7 @@ import (
 	"github.com/pharos-lb/pharos/node/retired"
 	"github.com/pharos-lb/pharos/node/tasks"
 	"github.com/pharos-lb/pharos/proxy/backend"
+	"github.com/pharos-lb/pharos/proxy/xdp/loader"
 	"github.com/pharos-lb/pharos/vip/addr"
 )
 
@@ -72,7 +74,13 @@ func (r *run) takeOver(ctx context.Context) (err error) {
 	if err := r.warm(ctx); err != nil {
 		return err
 	}
-	if err := old.Send(handover.Message{Kind: handover.Ready, Version: r.opts.Version, FiltersPorts: true, Processes: []retired.Process{r.self()}}); err != nil {
+	ready := handover.Message{Kind: handover.Ready, Version: r.opts.Version, FiltersPorts: true, Processes: []retired.Process{r.self()}}
+	if err := bpfloader.Check(); err != nil {
+		ready.LoaderError = err.Error()
+	} else {
+		ready.UsesLoader = loader.InUse()
+	}
+	if err := old.Send(ready); err != nil {
 		return err
 	}
 	m, fds, err := expect(ctx, old, handover.Take)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/netip"
@@ -17,6 +18,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy"
 	"github.com/pharos-lb/pharos/proxy/backend"
 	"github.com/pharos-lb/pharos/proxy/loop/socket"
+	"github.com/pharos-lb/pharos/proxy/xdp/loader"
 )
 
 // This file has the old process's side of an upgrade. The new process's side is in
@@ -156,6 +158,11 @@ func (r *run) succeed(ctx context.Context, child *handover.Child, startTimeout t
 	ready, err := child.Await(ctx, handover.Ready, startTimeout)
 	if err != nil {
 		return "", err
+	}
+	if loader.InUse() && !ready.UsesLoader && (r.forwarding.Summary().On || r.steering.Status().On) {
+		const older = "it needs root to load eBPF programs: stop the service, install that version's package, and start it again"
+		return "", handover.Failuref(handover.Refused, "version %s could not keep steering and kernel forwarding: %s",
+			ready.Version, cmp.Or(ready.LoaderError, older))
 	}
 	defer func() {
 		if err != nil {

@@ -42,6 +42,11 @@ type Message struct {
 	// FiltersPorts says that the successor keeps the filter for the ports of the VIPs up to date. In Ready.
 	FiltersPorts bool `json:"filters_ports,omitempty"`
 
+	// UsesLoader says that the successor gets its BPF programs from the loader, and that the loader has them.
+	// Otherwise, LoaderError may say why not. In Ready.
+	UsesLoader  bool   `json:"uses_loader,omitempty"`
+	LoaderError string `json:"loader_error,omitempty"`
+
 	// Processes are the sender and, in Take, the node's other processes that may have connections. In Ready and Take.
 	Processes []retired.Process `json:"processes,omitempty"`
 
