@@ -92,7 +92,7 @@ type Config struct {
 	ForwardPorts string `json:"forward_ports"`
 	// ForwardNative lets network drivers forward the packets of known flows (native XDP), which costs much less. This applies to
 	// packets that leave by the interface on which they arrived. The kernel forwards all other packets as usual. It needs
-	// CAP_SYS_ADMIN. Drivers may interrupt the link for a moment when it is turned on or off.
+	// the eBPF loader or CAP_SYS_ADMIN. Drivers may interrupt the link for a moment when it is turned on or off.
 	ForwardNative bool `json:"forward_native"`
 	// CheckCommands is the directory of the programs that health checks may run on this node. The directory and the programs must be
 	// writable only by root. The programs run as the user nobody. Their arguments come from the cluster's configuration, so do not

@@ -179,8 +179,8 @@ func Missing(err error) bool {
 }
 
 // ErrForbidden means that the process lacks a privilege to load a program.
-var ErrForbidden = errors.New("the kernel does not let this process load programs: it needs the capabilities CAP_NET_ADMIN and CAP_BPF, " +
-	"and CAP_PERFMON or the eBPF loader (" + loader.EnvSocket + ")")
+var ErrForbidden = errors.New("the kernel does not let this process load programs: " +
+	"it needs CAP_NET_ADMIN and CAP_BPF, and CAP_PERFMON or the eBPF loader (" + loader.EnvSocket + ")")
 
 // Refusal explains to an operator why the kernel has not loaded a program.
 func Refusal(err error) error {

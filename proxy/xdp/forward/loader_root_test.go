@@ -112,7 +112,8 @@ func TestForwardingWithoutRoot(t *testing.T) {
 
 	otherVersion := Object()
 	otherVersion.ELF = nil
-	for remedy, socket := range map[string]string{"start pharos-bpf.socket": socket + "-missing", "same binary": s.Loader("n1", otherVersion)} {
+	unfit := map[string]string{"start pharos-bpf.socket": socket + "-missing", "same binary": s.Loader("n1", otherVersion)}
+	for remedy, socket := range unfit {
 		p := s.unprivileged(socket, table)
 		if p.status.On || p.status.Reason != ReasonPermission || !strings.Contains(p.status.Why, remedy) {
 			t.Errorf("the status does not say %q: %+v", remedy, p.status)

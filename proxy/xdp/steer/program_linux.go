@@ -77,7 +77,9 @@ func Object() loader.Object { return object("steer", true) }
 func BlindObject() loader.Object { return object("steer-blind", false) }
 
 func object(name string, readsSockets bool) loader.Object {
-	return loader.Object{Name: name, ELF: _SteerBytes, Create: func(loader.Options) (*ebpf.Collection, error) { return create(readsSockets) }}
+	return loader.Object{Name: name, ELF: _SteerBytes, Create: func(loader.Options) (*ebpf.Collection, error) {
+		return create(readsSockets)
+	}}
 }
 
 func create(readsSockets bool) (*ebpf.Collection, error) {
