@@ -50,6 +50,10 @@ func TestAnEditedConfigurationIsApplied(t *testing.T) {
 		{name: "changed meanwhile, with nobody to ask", editor: `echo "# new" >>`, overtaken: true, code: cli.ExitFailed, says: `run "pharos edit" again`, kept: true},
 		{name: "changed meanwhile, and saved again", editor: `echo "# new" >>`, overtaken: true, answers: "\n", applied: []string{"# new"}, says: "Version 8"},
 		{name: "on trial", editor: `echo "# new" >>`, flags: []string{"--confirm", "2m"}, says: "is on trial", kept: true},
+		{
+			name: "stored, but not running everywhere", editor: `echo "# stuck" >>`, flags: []string{"--wait"},
+			applied: []string{"# stuck"}, code: cli.ExitFailed, says: "port 80 is taken",
+		},
 		{name: "the editor fails", editor: "false", code: cli.ExitFailed, says: "set EDITOR", kept: true},
 	} {
 		t.Run(x.name, func(t *testing.T) {

@@ -36,24 +36,29 @@ type Flags struct {
 
 // Add adds the flags to a command.
 func (f *Flags) Add(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.wait, "wait", false, "return when every live node runs the new version, or after --timeout")
-	f.addCommon(cmd)
+	f.AddInteractive(cmd)
+	f.addDryRun(cmd)
 }
 
 // AddLong adds the flags of commands whose change may take long on the nodes.
 func (f *Flags) AddLong(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.wait, "wait", false, "return when every live node runs the new version")
 	cmd.Flags().DurationVar(&f.waitTimeout, "wait-timeout", 10*time.Second, "how long --wait waits, at most 10m")
+	f.addDryRun(cmd)
 	f.addCommon(cmd)
 }
 
-func (f *Flags) addCommon(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "validate and show the changes only")
-	f.AddTrial(cmd)
+// AddInteractive adds the flags that also make sense for a change that somebody makes by hand in an editor.
+func (f *Flags) AddInteractive(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.wait, "wait", false, "return when every live node runs the new version, or after --timeout")
+	f.addCommon(cmd)
 }
 
-// AddTrial adds the flags that also make sense for a change that somebody makes by hand in an editor.
-func (f *Flags) AddTrial(cmd *cobra.Command) {
+func (f *Flags) addDryRun(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "validate and show the changes only")
+}
+
+func (f *Flags) addCommon(cmd *cobra.Command) {
 	f.trial.add(cmd)
 	cli.AddCommentFlag(cmd, &f.comment)
 }

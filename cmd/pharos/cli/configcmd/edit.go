@@ -36,7 +36,7 @@ saved. If it has errors, or if the configuration has changed in the meantime, th
 reports this and offers to reopen the editor. If your edits are not applied, or still
 need "pharos confirm", they are kept in a file, and its path is printed.
 
---canary and --confirm try the change first, as they do for "pharos apply".`,
+--wait, --canary and --confirm work as they do for "pharos apply".`,
 		Example: "  EDITOR=nano pharos edit -m \"add a server\"",
 		Args:    cli.Args(0, 0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -61,7 +61,7 @@ need "pharos confirm", they are kept in a file, and its path is printed.
 			return edit(o, cmd, name, before, &seen, flags)
 		},
 	}
-	flags.AddTrial(cmd)
+	flags.AddInteractive(cmd)
 	return cmd
 }
 
@@ -110,6 +110,8 @@ func (v *seenVersion) check(ctx context.Context, client *client.Client) error {
 
 // edit lets the user change a file until it is applied, is as it was, or is given up.
 func edit(o *cli.Options, cmd *cobra.Command, name string, before []byte, seen *seenVersion, flags change.Flags) error {
+	committed := false
+	flags.Committed = func(uint64) { committed = true }
 	answers := bufio.NewReader(cmd.InOrStdin())
 	for {
 		if err := runEditor(cmd, name); err != nil {
@@ -133,8 +135,8 @@ func edit(o *cli.Options, cmd *cobra.Command, name string, before []byte, seen *
 			fmt.Fprintf(cmd.ErrOrStderr(), "If the change is rolled back, your text is still in %s.\n", name)
 			return nil
 		}
-		if err == nil {
-			return os.Remove(name)
+		if err == nil || committed { // --wait may fail for a version that the cluster has stored.
+			return cmp.Or(err, os.Remove(name))
 		}
 		if errors.Is(err, apierr.ErrUncertain) {
 			return fmt.Errorf("%w; your text is in %s", err, name)
