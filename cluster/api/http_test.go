@@ -116,6 +116,7 @@ func TestJSONThatIsSentBackUndoesNoChange(t *testing.T) {
 		_, fetched := ann.do(t, "GET", path, "")
 		ann.read(t, "PUT", path, strings.Replace(fetched, `"weight":1`, `"weight":5`, 1), &applied)
 		ann.refused(t, http.StatusConflict, "would undo", "PUT", path, fetched)
+		ann.refused(t, http.StatusConflict, "add the query parameter force=true", "PUT", path, fetched)
 		_, withoutVersion, _ := strings.Cut(fetched, ",")
 		ann.read(t, "PUT", path, "{"+withoutVersion, &applied)
 	}

@@ -128,7 +128,7 @@ func (c *call) putDocument(fill func(request proto.Message, base *uint64, docume
 	switch {
 	case err == nil:
 	case base != nil && status.Code(err) == codes.FailedPrecondition && c.changedSince(*base):
-		outdated.write(c.w, status.Convert(err))
+		c.failAs(outdated, status.Convert(err))
 	default:
 		c.fail(err)
 	}

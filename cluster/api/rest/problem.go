@@ -3,6 +3,7 @@ package rest
 import (
 	"encoding/json"
 	"net/http"
+	"regexp"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -85,6 +86,20 @@ func writeProblem(w http.ResponseWriter, code int, s *status.Status) {
 	k := kindOf(s)
 	k.http = code
 	k.write(w, s)
+}
+
+// forceAdvice matches the advice of the services, which name the flag of the CLI.
+var forceAdvice = regexp.MustCompile(`\b(add|use|with) --force\b`)
+
+// failAs answers with a problem whose advice fits the request.
+func (c *call) failAs(k kind, s *status.Status) {
+	force := "$1 the query parameter force=true"
+	if c.inBody() {
+		force = `$1 "force": true in the body`
+	}
+	reworded := s.Proto()
+	reworded.Message = forceAdvice.ReplaceAllString(s.Message(), force)
+	k.write(c.w, status.FromProto(reworded))
 }
 
 // write answers with a problem of this kind.

@@ -242,5 +242,5 @@ func (c *call) reply(contentType string, body []byte) {
 func (c *call) fail(err error) {
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(writeTime))
 	s := status.Convert(err)
-	kindOf(s).write(c.w, s)
+	c.failAs(kindOf(s), s)
 }
