@@ -42,6 +42,7 @@ func Select(cfg config.Config, kind, name string) (kindFound string, selected co
 	case diff.KindNeighbor:
 		selected.Neighbors, names = pick(cfg.Neighbors, name, func(n config.Neighbor) string { return n.Name })
 	case diff.KindNode:
+		name = strings.ToLower(name)
 		selected.Nodes, names = pick(cfg.Nodes, name, func(n config.Node) string { return n.Name })
 	case diff.KindCertificate:
 		selected.Certificates, names = pick(cfg.Certificates, name, func(c config.Certificate) string { return c.Name })

@@ -28,6 +28,10 @@ func TestSelect(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg.Certificates = []config.Certificate{{Name: "api"}}
+	cfg.Nodes = []config.Node{{Name: "lb1"}}
+	if _, part, err := Select(cfg, "node", "LB1"); err != nil || len(part.Nodes) != 1 {
+		t.Errorf("the node LB1: got %v, %v", part.Nodes, err)
+	}
 	for _, c := range []struct {
 		kind, name string
 		found      string

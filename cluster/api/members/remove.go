@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -22,6 +23,7 @@ import (
 // RemoveMember implements pharosv1.ControlServer. The leader carries out the whole removal, so
 // that a node also accepts the request to remove itself.
 func (s *Service) RemoveMember(ctx context.Context, request *pharosv1.RemoveMemberRequest) (response *pharosv1.RemoveMemberResponse, err error) {
+	request.Name = strings.ToLower(request.GetName())
 	defer func() { s.Auditor.LogChange(ctx, "remove_member", err, "member", request.GetName()) }()
 	expel := &pharosv1.ExpelRequest{Name: request.GetName(), By: calls.Caller(ctx), VoteOnly: request.GetVoteOnly()}
 	if expel.GetVoteOnly() && expel.GetName() != expel.GetBy() {

@@ -212,6 +212,9 @@ func one(m protoreflect.Message, f protoreflect.FieldDescriptor, at string, valu
 	number, isNumber := value.(json.Number)
 	switch f.Kind() {
 	case protoreflect.StringKind:
+		if f.Name() == "node" {
+			text = strings.ToLower(text)
+		}
 		if isText {
 			return protoreflect.ValueOfString(text), nil
 		}

@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"net/url"
 	"testing"
 	"time"
 
@@ -18,5 +19,12 @@ func TestABodyMayHaveDaysAndQuotedValues(t *testing.T) {
 		if err := fromObject(apply.ProtoReflect(), "", map[string]any{"base": text}, nil); (err == nil && apply.GetBase() == 7) != valid {
 			t.Errorf("base %q: got %v, %v", text, &apply, err)
 		}
+	}
+}
+
+func TestANodesNameMayHaveUpperCase(t *testing.T) {
+	var logs pharosv1.LogsRequest
+	if err := fromText(logs.ProtoReflect(), url.Values{"node": {"LB1"}}, nil); err != nil || logs.GetNode() != "lb1" {
+		t.Errorf("got %v, %v", &logs, err)
 	}
 }

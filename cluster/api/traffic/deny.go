@@ -19,6 +19,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/calls"
 	"github.com/pharos-lb/pharos/cluster/api/listing"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/config/formats"
 	"github.com/pharos-lb/pharos/cluster/fsm"
 )
 
@@ -145,7 +146,7 @@ func clientNetworks(texts []string) ([]netip.Prefix, error) {
 	var all []netip.Prefix
 	known := map[netip.Prefix]bool{}
 	for _, text := range texts {
-		p, err := netip.ParsePrefix(strings.TrimSpace(text))
+		p, err := netip.ParsePrefix(formats.CIDR(strings.TrimSpace(text)))
 		if err != nil {
 			a, err := netip.ParseAddr(strings.TrimSpace(text))
 			if err != nil || a.Zone() != "" {

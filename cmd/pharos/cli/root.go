@@ -8,10 +8,8 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/signal"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -68,7 +66,7 @@ configuration key, or searches the manual.`,
 	for _, family := range families {
 		root.AddCommand(family(o)...)
 	}
-	acceptDays(root)
+	acceptSpellings(root)
 	return root
 }
 
@@ -155,10 +153,4 @@ func (o *Options) ControlAddress() (string, error) {
 }
 
 // WithPort adds the default control port to an address without one.
-func WithPort(address string) string {
-	if _, _, err := net.SplitHostPort(address); err == nil || address == "" {
-		return address
-	}
-	host := strings.TrimSuffix(strings.TrimPrefix(address, "["), "]")
-	return net.JoinHostPort(host, strconv.Itoa(nodefile.DefaultControlPort))
-}
+func WithPort(address string) string { return nodefile.WithControlPort(address) }

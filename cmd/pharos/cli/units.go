@@ -12,9 +12,13 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/unit"
 )
 
-// acceptDays makes each duration flag of a command and its subcommands accept the same forms as a document.
-func acceptDays(cmd *cobra.Command) {
+// acceptSpellings makes the flags for durations and node names accept the same forms as a document, in a command and
+// its subcommands.
+func acceptSpellings(cmd *cobra.Command) {
 	wrap := func(f *pflag.Flag) {
+		if f.Value.Type() == "string" && (f.Name == "node" || f.Name == "canary-node") {
+			f.Value = nodeFlag{f.Value}
+		}
 		if f.Value.Type() != "duration" {
 			return
 		}
@@ -26,9 +30,15 @@ func acceptDays(cmd *cobra.Command) {
 	cmd.Flags().VisitAll(wrap)
 	cmd.PersistentFlags().VisitAll(wrap)
 	for _, sub := range cmd.Commands() {
-		acceptDays(sub)
+		acceptSpellings(sub)
 	}
 }
+
+// nodeFlag passes a node's name on to a flag in lower case.
+type nodeFlag struct{ pflag.Value }
+
+// Set implements pflag.Value.
+func (f nodeFlag) Set(text string) error { return f.Value.Set(strings.ToLower(text)) }
 
 // durationFlag passes a duration on to a flag in the form that Go reads.
 type durationFlag struct{ pflag.Value }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pharos-lb/pharos/cluster/config/formats"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/node/decap"
 )
@@ -69,7 +70,7 @@ func addressList(cmd *cobra.Command, flag string, values []string) ([]netip.Addr
 	}
 	var out []netip.Addr
 	for _, v := range values {
-		a, err := netip.ParseAddr(v)
+		a, err := netip.ParseAddr(formats.BareAddress(v))
 		if err != nil {
 			return nil, cli.Usage(cmd, "--%s %s: must be an IP address", flag, v)
 		}

@@ -86,13 +86,14 @@ if traffic still arrives after 10 seconds. See "pharos docs sites".`,
 			if site {
 				return drainSite(o, cmd, &pharosv1.DrainSiteRequest{Deadline: durationpb.New(deadline), Comment: comment})
 			}
-			return askMember(o, cmd, args[0], deadline+cli.AnswerMargin, func(ctx context.Context, client *client.Client) error {
+			node := strings.ToLower(args[0])
+			return askMember(o, cmd, node, deadline+cli.AnswerMargin, func(ctx context.Context, client *client.Client) error {
 				answer, err := client.Drain(ctx, &pharosv1.DrainRequest{Deadline: durationpb.New(deadline), Temporary: temporary, Force: force, Comment: comment})
 				if err != nil {
 					return err
 				}
 				view := drainView{
-					Node: args[0], Finished: answer.GetFinished(), Cut: answer.GetCut(),
+					Node: node, Finished: answer.GetFinished(), Cut: answer.GetCut(),
 					InFlight: answer.GetInFlight(), LingerTook: cli.Duration(answer.GetLingerTook().AsDuration()), ShutTook: cli.Duration(answer.GetShutTook().AsDuration()),
 					WithdrawTook: cli.Duration(answer.GetWithdrawTook().AsDuration()), Took: cli.Duration(answer.GetTook().AsDuration()),
 				}
@@ -131,20 +132,22 @@ with the returning clients break.`,
 			if site {
 				return undrainSite(o, cmd, request.GetComment())
 			}
-			return askMember(o, cmd, args[0], 0, func(ctx context.Context, client *client.Client) error {
+			node := strings.ToLower(args[0])
+			return askMember(o, cmd, node, 0, func(ctx context.Context, client *client.Client) error {
 				answer, err := client.Undrain(ctx, &request)
 				if err != nil {
 					return err
 				}
 				view := struct {
 					Node string `json:"node"`
-				}{args[0]}
+				}{node}
 				return o.Show(cmd, view, func(w io.Writer) {
 					if request.GetOnlyTemporary() {
-						fmt.Fprintf(w, "%s no longer has a temporary drain. \"pharos member list\" shows whether it has another one.\n", args[0])
+						fmt.Fprintf(w, "%s no longer has a temporary drain. \"pharos member list\" shows whether it has another one.\n", node)
 						return
 					}
-					fmt.Fprintf(w, "%s is no longer drained. It announces its VIPs as soon as it can serve them: \"pharos explain vip NAME\" shows whether it does.\n", args[0])
+					fmt.Fprintf(w, "%s is no longer drained. It announces its VIPs as soon as it can serve them: "+
+						"\"pharos explain vip NAME\" shows whether it does.\n", node)
 					if answer.GetSiteDrained() {
 						fmt.Fprintln(w, `The whole site is still drained: end that with "pharos undrain --site".`)
 					}

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/cluster/api/setup"
+	"github.com/pharos-lb/pharos/cluster/config/formats"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/node/datadir"
 	"github.com/pharos-lb/pharos/node/formation"
@@ -65,7 +66,7 @@ func writeNodeFile(dir string, c nodefile.Config) error {
 func newConfig(name, address string, own []string) (nodefile.Config, error) {
 	c := nodefile.Config{Name: name, Address: cli.WithPort(address)}
 	for _, text := range own {
-		a, err := netip.ParseAddr(text)
+		a, err := netip.ParseAddr(formats.BareAddress(text))
 		if err != nil {
 			return nodefile.Config{}, fmt.Errorf("--node-address %q is not an IP address", text)
 		}

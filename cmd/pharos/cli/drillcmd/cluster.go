@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pharos-lb/pharos/cluster/config/formats"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/lab/drill"
 	"github.com/pharos-lb/pharos/lab/drill/live"
@@ -52,7 +53,7 @@ func (f *drillFlags) clusterEnvironment(ctx context.Context, binary string, requ
 	}
 	if f.vip != "" {
 		var err error
-		if c.Wish.VIP, err = netip.ParseAddr(f.vip); err != nil {
+		if c.Wish.VIP, err = netip.ParseAddr(formats.BareAddress(f.vip)); err != nil {
 			return nil, fmt.Errorf("--vip %q: write one of the VIP's IP addresses, as \"pharos get vips\" shows them", f.vip)
 		}
 	}

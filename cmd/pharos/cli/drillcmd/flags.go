@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pharos-lb/pharos/cluster/config/formats"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/labcmd"
 	"github.com/pharos-lb/pharos/lab/drill"
@@ -146,7 +147,7 @@ func (f *drillFlags) environment(ctx context.Context) (drill.Environment, error)
 	c := inlab.LabConfig{Binary: binary, Port: cmp.Or(f.port, 80), DrainDeadline: f.drainDeadline, Keep: f.cluster.keep, Force: f.cluster.force}
 	c.Target, c.Sites, c.HTTP3 = f.options.Node, f.scenario.Sites, f.options.HTTP3
 	if f.vip != "" {
-		if c.VIP, err = netip.ParseAddr(f.vip); err != nil {
+		if c.VIP, err = netip.ParseAddr(formats.BareAddress(f.vip)); err != nil {
 			return nil, fmt.Errorf("--vip: %w", err)
 		}
 	}
