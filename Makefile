@@ -33,11 +33,11 @@ build-bench: ## build the benchmarks, bin/pharos-bench
 lab: deps-lab build ## three nodes, a router, a failover drill; leaves the lab up
 	@lab/demo.sh $(LAB)
 lab-kubernetes: deps-lab build build-bench bin/kubernetes ## the same lab with a real Kubernetes, and a Service of type LoadBalancer
-	@bin/pharos lab down --name $(LAB) >/dev/null
-	@bin/pharos lab up --name $(LAB)
+	@bin/pharos lab down --lab $(LAB) >/dev/null
+	@bin/pharos lab up --lab $(LAB)
 	@bin/pharos-bench kubernetes --lab $(LAB)
 lab-down: build ## remove every trace of the lab
-	@bin/pharos lab down --name $(LAB)
+	@bin/pharos lab down --lab $(LAB)
 images: deps-lab build ## the lab's container images; FRR_IMAGE=quay.io/frrouting/frr:10.2.1 replaces the installed FRR
 	@command -v docker >/dev/null || { echo "there is no docker: apt-get install docker.io" >&2; exit 1; }
 	@lab/images/build.sh node bin/pharos

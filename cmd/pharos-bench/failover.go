@@ -78,7 +78,7 @@ The faults: %s.`, strings.Join(allContenders, "\n  "), strings.Join(allFaults, "
 	flags.StringArrayVar(&earlier, "add", nil, "JSON report of an earlier run to include in the results")
 	flags.DurationVar(&o.MaxLate, "max-late", oracle.DefaultMaxLate, "maximum delay in sending a probe; a longer delay makes the round invalid")
 	flags.BoolVar(&check, "check", false, "exit with an error if a figure falls short of the goal")
-	flags.StringVar(&o.Lab, "name", "failover", "name of the lab, if several are running")
+	flags.StringVar(&o.Lab, "lab", "failover", "name of the lab, if several are running")
 	output.add(cmd)
 	cmd.AddCommand(newSoakCommand(pharos))
 	return cmd
@@ -119,7 +119,7 @@ MAC address for the VIP. It also counts dropped BGP sessions. It needs Debian's 
 	flags.DurationVar(&o.Duration, "duration", 10*time.Minute, "how long the load lasts")
 	flags.IntVar(&o.Nice, "nice", 0, "nice value of wrk, for a machine that has other work")
 	flags.BoolVar(&check, "check", false, "exit with an error if Pharos has a false failover")
-	flags.StringVar(&o.Lab, "name", "soak", "prefix of the labs' names, if several are running")
+	flags.StringVar(&o.Lab, "lab", "soak", "prefix of the labs' names, if several are running")
 	output.add(cmd)
 	return cmd
 }
@@ -172,7 +172,7 @@ lab/bench/goal/ratios.txt. It needs Debian's haproxy, keepalived and bird2.`,
 	flags.IntVar(&o.Rounds, "rounds", 9, "number of one-second rounds; the median is reported")
 	flags.BoolVar(&check, "check", false, "exit with an error if a measurement fails, or a ratio is worse than the recorded one by more than the noise")
 	flags.StringVar(&record, "record", "", "write the ratios into the table in `FILE`, such as lab/bench/goal/ratios.txt")
-	flags.StringVar(&o.Lab, "name", "idle", "name of the lab, if several are running")
+	flags.StringVar(&o.Lab, "lab", "idle", "name of the lab, if several are running")
 	output.add(cmd)
 	return cmd
 }

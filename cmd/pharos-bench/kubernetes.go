@@ -65,7 +65,7 @@ They all go away with the lab. "make lab-kubernetes" runs this command.`,
 			}
 			exec, down := "bin/pharos lab exec", "make lab-down"
 			if name != "anycast" {
-				exec, down = exec+" --name "+name, down+" LAB="+name
+				exec, down = exec+" --lab "+name, down+" LAB="+name
 			}
 			_, err = fmt.Fprintf(out, `
 The lab stays up, and each of its machines has kubectl. Try:

@@ -40,9 +40,7 @@ func Find(ctx context.Context, name string) (*Lab, error) {
 
 // deployedFile returns the topology file from which containerlab has deployed a lab, or "".
 func deployedFile(ctx context.Context, name string) (string, error) {
-	// containerlab links the namespace of each container here. Without such a link, there is
-	// no reason to ask an engine, which may be missing or slow.
-	if links, _ := filepath.Glob(filepath.Join(netnsRoot, "clab-"+name+"-*")); len(links) == 0 {
+	if !anyDeployed(name) {
 		return "", nil
 	}
 	out, err := output(exec.CommandContext(ctx, "docker", "ps", "--all", "--filter", "label=containerlab="+name, "--format", `{{.Label "clab-topo-file"}}`))

@@ -350,7 +350,7 @@ func TestDrillsOfACluster(t *testing.T) {
 		a.awaitReady()
 		s.refused("client", a.drill("bgp-reset", "--node", "n2"), "--router")
 		// Its vtysh has the place of its daemons' sockets from the lab.
-		a.passes(a.drill("bgp-reset", "--router", s.binary+" lab exec --name "+s.name+" tor1 --", "--node", "n2"))
+		a.passes(a.drill("bgp-reset", "--router", s.binary+" lab exec --lab "+s.name+" tor1 --", "--node", "n2"))
 	})
 	t.Run("nodes find servers dead", func(t *testing.T) {
 		a.awaitReady()

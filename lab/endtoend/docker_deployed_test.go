@@ -59,8 +59,8 @@ func (d *containers) deployed() {
 	d.answers()
 	d.drill("node-kill", "--node", "n2")
 	for command, want := range map[string]string{
-		"lab up --name":   "containerlab destroy -t /",
-		"lab down --name": "containerlab destroy -t /",
+		"lab up --lab":   "containerlab destroy -t /",
+		"lab down --lab": "containerlab destroy -t /",
 		"drill run router-restart --history off --lab": "use a lab with --driver netns",
 	} {
 		out, err := d.command(d.binary, append(strings.Fields(command), d.name)...).CombinedOutput()

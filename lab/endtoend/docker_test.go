@@ -106,7 +106,7 @@ func (d *containers) run(argv ...string) string {
 
 func (d *containers) lab(command string, args ...string) string {
 	d.t.Helper()
-	return d.run(append([]string{d.binary, "lab", command, "--name", d.name}, args...)...)
+	return d.run(append([]string{d.binary, "lab", command, "--lab", d.name}, args...)...)
 }
 
 func (d *containers) status() (status struct {

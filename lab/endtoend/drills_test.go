@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -155,7 +156,10 @@ func TestDownRemovesEveryTrace(t *testing.T) {
 	if out, err := exec.Command("ip", "netns", "list").Output(); err != nil || !strings.Contains(string(out), s.name) {
 		t.Fatalf("the lab's namespaces are not listed while it is up: %v\n%s", err, out)
 	}
-	if r := s.run(s.binary, "lab", "down", "--name", s.name); r.code != 0 {
+	if r := s.run(s.binary, "lab", "list"); !regexp.MustCompile(`(?m)^` + s.name + ` +up +netns +3$`).MatchString(r.stdout) {
+		t.Errorf("lab list: %s%s", r.stdout, r.stderr)
+	}
+	if r := s.run(s.binary, "lab", "down", "--lab", s.name); r.code != 0 {
 		t.Fatalf("lab down: %s", r.stderr)
 	}
 	for _, argv := range [][]string{{"ip", "netns", "list"}, {"ls", "/run/pharos-lab"}, {"ps", "-eo", "args"}} {

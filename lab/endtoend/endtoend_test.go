@@ -75,7 +75,7 @@ func bringUpBy(t *testing.T, binary, name string, flags ...string) *testbed {
 	// Labs run side by side. With one history for all, the last drill could be that of another lab.
 	s.env = []string{"XDG_STATE_HOME=" + t.TempDir()}
 	s.goesDown()
-	up := s.run(append([]string{s.binary, "lab", "up", "--name", s.name}, flags...)...)
+	up := s.run(append([]string{s.binary, "lab", "up", "--lab", s.name}, flags...)...)
 	s.lab, _ = netns.Open(s.name)
 	if up.code != 0 || s.lab == nil {
 		t.Fatalf("lab up: exit code %d\n%s%s", up.code, up.stdout, up.stderr)
@@ -90,7 +90,7 @@ func (s *testbed) goesDown() {
 		if t.Failed() {
 			s.showLogs()
 		}
-		if out, err := exec.Command(s.binary, "lab", "down", "--name", s.name).CombinedOutput(); err != nil {
+		if out, err := exec.Command(s.binary, "lab", "down", "--lab", s.name).CombinedOutput(); err != nil {
 			t.Errorf("lab down: %v\n%s", err, out)
 		}
 	})

@@ -38,7 +38,7 @@ func (s *testbed) awaitWholeFabric() {
 	s.t.Helper()
 	whole := regexp.MustCompile(`(?m)leaf\d +(n\d%eth\d ?){3}$|spine\d +(leaf\d%eth\d ?){2}$`)
 	s.await("all next hops at the leaves and spines", func() error {
-		if r := s.run(s.binary, "lab", "status", "--name", s.name); len(whole.FindAllString(r.stdout, -1)) != 8 {
+		if r := s.run(s.binary, "lab", "status", "--lab", s.name); len(whole.FindAllString(r.stdout, -1)) != 8 {
 			return fmt.Errorf("the status is\n%s%s", r.stdout, r.stderr)
 		}
 		return nil

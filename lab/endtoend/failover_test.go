@@ -34,10 +34,11 @@ before=$(priority)
 func TestFailoversBesideOthers(t *testing.T) {
 	heavy(t) // The benchmark gives its lab the highest priority.
 	program, binary, name := buildBench(t), build(t, false), fmt.Sprintf("failover-%d", os.Getpid())
-	t.Cleanup(func() { _ = exec.Command(binary, "lab", "down", "--name", name).Run() })
+	t.Cleanup(func() { _ = exec.Command(binary, "lab", "down", "--lab", name).Run() })
 	bench := func(args ...string) []byte {
 		var out, progress bytes.Buffer
-		cmd := exec.Command("sh", append([]string{"-c", keepsPriority, "sh", program, "failover", "--pharos", binary, "--name", name, "--max-late", "900ms"}, args...)...)
+		shared := []string{"-c", keepsPriority, "sh", program, "failover", "--pharos", binary, "--lab", name, "--max-late", "900ms"}
+		cmd := exec.Command("sh", append(shared, args...)...)
 		cmd.Stdout, cmd.Stderr = &out, &progress
 		if err := runInOwnSession(cmd); err != nil {
 			t.Fatalf("%v\n%s%s", err, &out, &progress)

@@ -18,7 +18,7 @@ func TestIdleNodesBesideOthers(t *testing.T) {
 	patient(t)
 	name := fmt.Sprintf("idle-%d", os.Getpid())
 	var progress bytes.Buffer
-	cmd := exec.Command(buildBench(t), "idle", "--pharos", build(t, false), "--name", name, "--rounds", "1", "-o", "json")
+	cmd := exec.Command(buildBench(t), "idle", "--pharos", build(t, false), "--lab", name, "--rounds", "1", "-o", "json")
 	cmd.Stderr = &progress
 	document, err := cmd.Output()
 	if err != nil {

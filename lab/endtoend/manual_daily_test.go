@@ -173,7 +173,7 @@ func (r *reader) drillsTheCluster() {
 	r.does("client", "mkdir ann; mv ann.pem ann/operator.pem")
 	r.t.Setenv("PHAROS_DIR", filepath.Join(r.home, "ann")) // of the client: the lab gives each node its own
 	// The lab's machines have no server for SSH.
-	r.put("/run/bin/ssh", "#!/bin/sh\nmachine=$1; shift\nexec "+r.binary+" lab exec --name "+r.name+` "$machine" -- sh -c "$*"`+"\n")
+	r.put("/run/bin/ssh", "#!/bin/sh\nmachine=$1; shift\nexec "+r.binary+" lab exec --lab "+r.name+` "$machine" -- sh -c "$*"`+"\n")
 	a := ann{testbed: r.testbed}
 	drill := func(line string) string {
 		r.t.Helper()

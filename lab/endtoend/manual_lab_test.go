@@ -141,5 +141,5 @@ func (r *reader) doesWithoutBGP() {
 	r.look("n1", "pharos explain vip office", "10.0.50.100")
 	r.applies(r.document("interface: eth2"))
 	r.look("n1", "pharos explain vip office", "on eth2", ": holds 10.0.50.100")
-	r.does(outside, "pharos lab down --name l2")
+	r.does(outside, "pharos lab down --lab l2")
 }

@@ -59,7 +59,7 @@ func TestTheManualsSites(t *testing.T) {
 			r.enter("n1", "pharos undrain --site", "no longer drained")
 			r.sees("n1", "pharos history", "drain the site", "power work", "undrain the site")
 			r.sees("n1", "pharos status", "yes (active)")
-			r.does(outside, "pharos lab down --name two-sites")
+			r.does(outside, "pharos lab down --lab two-sites")
 		})
 	})
 }

@@ -109,7 +109,7 @@ func (m *move) install(t *testing.T) {
 	t.Helper()
 	programs := map[string]string{
 		"pharos": `[ "$1" != import ] || exec nsenter --net=/run/netns/` + m.lab.Namespace("n1") + ` ` + m.binary + ` "$@"
-exec ` + m.binary + ` lab exec --name ` + m.name + ` n1 pharos "$@"`,
+exec ` + m.binary + ` lab exec --lab ` + m.name + ` n1 pharos "$@"`,
 		"curl": `exec nsenter --net=/run/netns/` + m.lab.Namespace("client") + ` /usr/bin/curl --fail --silent --show-error "$@"`,
 		"ssh": `machine=$1; shift
 exec nsenter --net=/run/netns/` + strings.Replace(m.lab.Namespace("lb1"), "lb1", "$machine", 1) + ` env MACHINE=$machine "$@"`,

@@ -18,8 +18,8 @@ import (
 
 // These errors are for callers to check.
 var (
-	ErrNotUp   = errors.New("the lab is not up: start it with `pharos lab up`")
-	ErrIsUp    = errors.New("the lab is already up: run `pharos lab down` first, or choose another --name")
+	ErrNotUp   = errors.New("the lab is not up")
+	ErrIsUp    = errors.New("the lab is already up")
 	ErrBusy    = errors.New("another `pharos lab up` or `down` is running for this lab: wait for it to finish")
 	ErrRunning = errors.New("the process is running already")
 	ErrStopped = errors.New("the process is not running")

@@ -19,8 +19,11 @@ import (
 // golden files of the commands and the metrics.
 func Interfaces(root string, help Help) ([]string, error) {
 	var all []string
-	if err := commandInterfaces(&all, help, nil); err != nil {
-		return nil, err
+	// The help no longer lists these drills, but a release has offered them.
+	for _, command := range [][]string{nil, {"drill", "arp-campaign"}, {"drill", "apply-latency"}} {
+		if err := commandInterfaces(&all, help, command); err != nil {
+			return nil, err
+		}
 	}
 	for _, part := range []struct {
 		files string

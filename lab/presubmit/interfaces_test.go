@@ -34,6 +34,9 @@ func TestInterfacesOfReleasesStay(t *testing.T) {
 			t.Fatal(err)
 		}
 		for line := range strings.Lines(string(text)) {
+			if strings.HasPrefix(line, "command pharos lab ") {
+				continue // compatibility.md does not promise these.
+			}
 			if line = strings.TrimSpace(line); !slices.Contains(now, line) {
 				t.Errorf("release %s had this, and it is gone or means something else: %s", strings.TrimSuffix(filepath.Base(file), ".txt"), line)
 			}

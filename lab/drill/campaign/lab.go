@@ -153,7 +153,7 @@ func (l *Lab) process(node string, signal unix.Signal, await bool) fault.Injecto
 			Signal:  signal, Await: await,
 		},
 		Fallback: func(ctx context.Context) (*exec.Cmd, error) {
-			return exec.CommandContext(ctx, l.binary, "lab", "start", node, "--name", l.lab.Name()), nil
+			return exec.CommandContext(ctx, l.binary, "lab", "start", node, "--lab", l.lab.Name()), nil
 		},
 	}
 }

@@ -71,7 +71,7 @@ func (l *machines) repairCommand(ctx context.Context, verb, node string) *exec.C
 
 // labCommand returns a "pharos lab" command for a machine of the lab.
 func (l *machines) labCommand(ctx context.Context, verb, node string) *exec.Cmd {
-	return exec.CommandContext(ctx, l.binary, "lab", verb, node, "--name", l.lab.Name())
+	return exec.CommandContext(ctx, l.binary, "lab", verb, node, "--lab", l.lab.Name())
 }
 
 // leave returns an injector that removes a node from the cluster for good, and lets it join

@@ -25,7 +25,7 @@ import (
 )
 
 // ErrNone means that this user has no namespace for labs, and so has no labs.
-var ErrNone = errors.New("this user has no running lab: start one with `pharos lab up`")
+var ErrNone = errors.New("this user has no running lab")
 
 // RefusedError means that the machine does not allow this user a user namespace with the
 // necessary rights.

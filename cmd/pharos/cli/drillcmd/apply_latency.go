@@ -25,8 +25,9 @@ func newApplyLatencyCommand() *cobra.Command {
 		maxP99  time.Duration
 	)
 	cmd := &cobra.Command{
-		Use:   "apply-latency",
-		Short: "Measure how long 'pharos apply --wait' takes for a change of one server",
+		Use:    "apply-latency",
+		Short:  "Measure how long 'pharos apply --wait' takes for a change of one server",
+		Hidden: true,
 		Long: `Change the weight of one server many times, each time by 'pharos apply --wait' on a
 node of the lab, and restore the configuration. The measured time covers the whole
 command, including process startup.`,

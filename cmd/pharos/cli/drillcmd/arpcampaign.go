@@ -21,8 +21,9 @@ func newARPCampaignCommand() *cobra.Command {
 	var lab, output string
 	var kinds []string
 	cmd := &cobra.Command{
-		Use:   "arp-campaign",
-		Short: "Inject random faults in ARP mode, and check that no VIP ever has two holders",
+		Use:    "arp-campaign",
+		Short:  "Inject random faults in ARP mode, and check that no VIP ever has two holders",
+		Hidden: true,
 		Long: fmt.Sprintf(`Break the lab's nodes and the switch between them at random. Each fault lasts up to
 1.8 s, and is then repaired. Meanwhile, a sniffer at the switch asks all nodes who has
 the VIPs, and the VIPs are held strictly (takeover: strict).

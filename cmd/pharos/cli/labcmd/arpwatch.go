@@ -14,8 +14,7 @@ import (
 	"github.com/pharos-lb/pharos/lab/arpwatch"
 )
 
-// newArpwatchCommand creates "pharos lab arpwatch". Drills run it at a switch, and people
-// can run it on any machine of a segment.
+// newArpwatchCommand creates "pharos lab arpwatch". The ARP campaign runs it at a switch.
 func newArpwatchCommand() *cobra.Command {
 	var (
 		config     arpwatch.Config
@@ -33,6 +32,7 @@ received it. By default, it sends from this machine's addresses. On switch ports
 sends from --self-mac, --self-ipv4 and --self-ipv6, which no other host may use.`,
 		Example: "  pharos lab exec client -- pharos lab arpwatch --port eth1 --address 10.0.50.100",
 		Args:    cli.Args(0, 0, "no arguments"),
+		Hidden:  true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			for _, text := range addresses {
 				a, err := netip.ParseAddr(text)

@@ -71,7 +71,7 @@ func openLab(ctx context.Context, name string) (anyLab, error) {
 			return known(found, e)
 		}
 	}
-	return l, err
+	return l, withRemedy(name, err)
 }
 
 // OpenBreakable opens a lab that is up, for drills.
@@ -139,7 +139,7 @@ func newHoldCommand() *cobra.Command {
 // InNamespace returns a RunE that runs in the place where this user's labs are. For root,
 // that is here. For other users, it is their user namespace, in which the whole program runs
 // again. If the user has no namespace, it is created if create is set. Otherwise the user has
-// no labs, and the error is netns.ErrNotUp.
+// no labs, and the error is userns.ErrNone.
 func InNamespace(create bool, run func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		if !userns.Needed() {
@@ -152,6 +152,9 @@ func InNamespace(create bool, run func(*cobra.Command, []string) error) func(*co
 		code, err := userns.Enter(cmd.Context(), userns.Config{
 			Executable: binary, Args: os.Args[1:], HoldArgs: []string{"lab", "hold", "--namespace"}, Create: create,
 		})
+		if name := cmd.Flag("lab"); err != nil && name != nil {
+			return withRemedy(name.Value.String(), err)
+		}
 		if err != nil {
 			return err
 		}

@@ -28,7 +28,7 @@ the official FRR image, and run this pharos binary from the host.`,
 	cmd.Flags().StringVar(&export.Topology, "topology", topo.DefaultName, "built-in topology: "+strings.Join(topo.Names(), ", "))
 	cmd.Flags().StringVar(&export.Image, "image", images.FRR, "container image for all machines, with FRR, a shell and ip")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if cmd.Flags().Changed("name") {
+		if named(cmd) {
 			export.Name = *name
 		}
 		if export.Program, err = os.Executable(); err != nil {

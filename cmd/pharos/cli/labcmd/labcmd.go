@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -25,15 +26,15 @@ import (
 )
 
 // Commands is the [cli.Family] of this package.
-func Commands(_ *cli.Options) []*cobra.Command {
-	return []*cobra.Command{newLabCommand()}
+func Commands(o *cli.Options) []*cobra.Command {
+	return []*cobra.Command{newLabCommand(o)}
 }
 
-// defaultLab is the lab that commands use if no --name is given.
+// defaultLab is the lab that commands use if no --lab is given.
 const defaultLab = "anycast"
 
 // newLabCommand creates "pharos lab" and all its subcommands.
-func newLabCommand() *cobra.Command {
+func newLabCommand(o *cli.Options) *cobra.Command {
 	lab := &cobra.Command{
 		Use:   "lab",
 		Short: "Run a whole cluster with its router, backends and a client on this machine",
@@ -51,10 +52,14 @@ user namespaces. The same topologies run with Docker and containerlab: see
 		},
 	}
 	var name string
-	lab.PersistentFlags().StringVar(&name, "name", defaultLab, "name of the lab, if several are running")
+	flags := lab.PersistentFlags()
+	flags.StringVar(&name, "lab", defaultLab, `name of the lab: see "pharos lab list"`)
+	flags.StringVar(&name, "name", defaultLab, "the former name of --lab")
+	flags.Lookup("name").Hidden = true
 	lab.AddCommand(
 		newUpCommand(&name),
 		newDownCommand(&name),
+		newListCommand(o),
 		newStatusCommand(&name),
 		newExportCommand(&name),
 		newStartCommand(&name),
@@ -104,22 +109,23 @@ func newUpCommand(name *string) *cobra.Command {
 				return err
 			}
 		}
-		// Without --name, a lab is named after its topology, so labs of different topologies
+		// Without --lab, a lab is named after its topology, so labs of different topologies
 		// can run side by side.
-		if !cmd.Flags().Changed("name") {
+		if !named(cmd) {
 			*name = bundle.Topology.Name
 		}
 		progress := cli.Progress(cmd.OutOrStdout())
 		l, err := bringLabUp(ctx, labDriver(driver), netns.Config{Name: *name, Bundle: bundle, DiskBytes: uint64(disk) << 20, RouterFrom: routerFrom, Progress: progress})
 		if err != nil || bare {
-			return err
+			return withRemedy(*name, err)
 		}
 		if err := deploy.Cluster(ctx, l, progress); err != nil {
 			if ctx.Err() != nil {
 				// The user has interrupted the command, so nothing should stay.
 				return errors.Join(err, takeLabDown(context.WithoutCancel(ctx), *name))
 			}
-			return fmt.Errorf("%w\nthe lab stays up for debugging (%s): `pharos lab down%s` removes it", err, l.LogFile(l.NodesOf(topo.RoleNode)[0].Name, "main"), nameFlag(*name))
+			return fmt.Errorf("%w\nthe lab stays up for debugging (%s): `pharos lab down%s` removes it",
+				err, l.LogFile(l.NodesOf(topo.RoleNode)[0].Name, "main"), labFlag(*name))
 		}
 		clusters := "cluster of"
 		if sites := l.Sites(); len(sites) > 1 {
@@ -143,13 +149,31 @@ func newUpCommand(name *string) *cobra.Command {
 	return cmd
 }
 
-// nameFlag returns the flag that makes a command use this lab. It is empty for the default
+// labFlag returns the flag that makes a command use this lab. It is empty for the default
 // lab.
-func nameFlag(name string) string {
+func labFlag(name string) string {
 	if name == defaultLab {
 		return ""
 	}
-	return " --name " + name
+	return " --lab " + name
+}
+
+// named reports whether the command line names a lab.
+func named(cmd *cobra.Command) bool { return cmd.Flags().Changed("lab") || cmd.Flags().Changed("name") }
+
+// withRemedy adds the command that helps to an error about a lab that is, or is not, up.
+func withRemedy(name string, err error) error {
+	up := labFlag(name)
+	if up != "" && slices.Contains(topo.Names(), name) {
+		up = " --topology " + name
+	}
+	switch {
+	case errors.Is(err, netns.ErrNotUp), errors.Is(err, userns.ErrNone):
+		return fmt.Errorf("%w: start it with `pharos lab up%s`, or pass one from `pharos lab list` with --lab", err, up)
+	case errors.Is(err, netns.ErrIsUp):
+		return fmt.Errorf("%w: run `pharos lab down%s` first, or choose another name with --lab", err, labFlag(name))
+	}
+	return err
 }
 
 func newDownCommand(name *string) *cobra.Command {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/lab/netns"
 	"github.com/pharos-lb/pharos/lab/topo"
 )
@@ -17,7 +18,7 @@ import (
 func runLab(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	var out bytes.Buffer
-	cmd := newLabCommand()
+	cmd := newLabCommand(&cli.Options{})
 	cmd.SilenceUsage, cmd.SilenceErrors = true, true
 	cmd.SetOut(&out)
 	cmd.SetErr(&out)
@@ -46,16 +47,17 @@ func TestLabRefusals(t *testing.T) {
 	}{
 		{"an unknown subcommand", []string{"upp"}, 2, `there is no command "lab upp"`},
 		{"an argument too many", []string{"up", "now"}, 2, `"lab up" takes no arguments`},
-		{"a name that is a path", []string{"up", "--name", "../x"}, 1, `"../x" is not a valid lab name`},
+		{"a name that is a path", []string{"up", "--lab", "../x"}, 1, `"../x" is not a valid lab name`},
 		{"a topology that is not there", []string{"up", "--topology", "/gone.clab.yml"}, 1, "/gone.clab.yml"},
 		{"a topology with a fault", []string{"up", "--topology", broken}, 1, `broken.clab.yml:4:8: topology.nodes.a: kind "srl"`},
 		{"a driver that is not there", []string{"up", "--driver", "podman"}, 2, `--driver "podman": must be netns, docker or containerlab`},
 		{"a disk too small for containers", []string{"up", "--driver", "docker", "--disk", "63"}, 1, "the minimum is 67108864"},
-		{"the status of no lab", []string{"status", "--name", "no-such-lab"}, 1, "lab no-such-lab: the lab is not up: start it with `pharos lab up`"},
+		{"the status of no lab", []string{"status", "--lab", "no-such-lab"}, 1, "start it with `pharos lab up --lab no-such-lab`"},
+		{"the former flag", []string{"status", "--name", "no-such-lab"}, 1, "lab no-such-lab: the lab is not up"},
 		{"an unknown output", []string{"status", "-o", "xml"}, 2, `-o "xml": must be table or json`},
 		{"exec without a command", []string{"exec", "n1"}, 2, `"lab exec" takes NODE and a COMMAND`},
 		{"exec with nothing after the dashes", []string{"exec", "n1", "--"}, 2, "there is no command to run after --"},
-		{"exec in no lab", []string{"exec", "--name", "no-such-lab", "n1", "--", "true"}, 1, "is not up"},
+		{"exec in no lab", []string{"exec", "--lab", "no-such-lab", "n1", "--", "true"}, 1, "is not up"},
 		{"an export without a directory", []string{"export"}, 2, `"lab export" takes a DIR`},
 		{"an export over other files", []string{"export", filepath.Dir(broken)}, 1, "is not empty: name a new directory"},
 		{"a shell nowhere", []string{"shell"}, 2, `"lab shell" takes a NODE`},
@@ -79,19 +81,38 @@ func TestLabRefusals(t *testing.T) {
 		})
 	}
 	// The lab does not exist, which is what the user wants, so there is no error.
-	if out, err := runLab(t, "down", "--name", "no-such-lab"); err != nil || !strings.Contains(out, "lab no-such-lab is not up") {
+	if out, err := runLab(t, "down", "--lab", "no-such-lab"); err != nil || !strings.Contains(out, "lab no-such-lab is not up") {
 		t.Errorf("down of no lab: %q, %v", out, err)
 	}
 }
 
 func TestLabHidesWhatIsNotForUsers(t *testing.T) {
 	visible := map[string]bool{}
-	for _, c := range newLabCommand().Commands() {
+	for _, c := range newLabCommand(&cli.Options{}).Commands() {
 		visible[c.Name()] = !c.Hidden
 	}
-	for name, want := range map[string]bool{"up": true, "down": true, "status": true, "exec": true, "shell": true, "backend": false, "hold": false} {
+	for name, want := range map[string]bool{
+		"up": true, "down": true, "list": true, "status": true, "exec": true, "shell": true,
+		"backend": false, "hold": false, "arpwatch": false,
+	} {
 		if got, ok := visible[name]; !ok || got != want {
 			t.Errorf("%s: there %v, visible %v; want visible %v", name, ok, got, want)
+		}
+	}
+}
+
+func TestRemediesNameTheLab(t *testing.T) {
+	for _, x := range []struct {
+		lab  string
+		err  error
+		want string
+	}{
+		{"anycast", netns.ErrNotUp, "`pharos lab up`"},
+		{"l2", netns.ErrNotUp, "`pharos lab up --topology l2`"},
+		{"x", netns.ErrIsUp, "`pharos lab down --lab x`"},
+	} {
+		if err := withRemedy(x.lab, x.err); !errors.Is(err, x.err) || !strings.Contains(err.Error(), x.want) {
+			t.Errorf("lab %s: got %v, want %s", x.lab, err, x.want)
 		}
 	}
 }
