@@ -53,7 +53,7 @@ func (l limits) fit(cpus int) (n int, why string) {
 	n = cpus
 	lower := func(to uint64, setting string) {
 		if to = max(to, 1); to < uint64(n) {
-			n, why = int(to), fmt.Sprintf("raise %s to use all %d CPUs", setting, cpus)
+			n, why = int(to), fmt.Sprintf("to use all %d CPUs, raise %s and reload the node", cpus, setting)
 		}
 	}
 	lower(l.descriptors/descriptorsEach, "LimitNOFILE")

@@ -17,10 +17,10 @@ func TestTheScarcestResourceDecidesTheNumberOfCPUs(t *testing.T) {
 	}{
 		{"systemd's defaults", limits{524288, 8 << 30, 4915 / 2, "TasksMax"}, 128, ""},
 		{"unknown memory", limits{plenty, 0, plenty, ""}, 128, ""},
-		{"descriptors", limits{256, 1 << 30, plenty, ""}, 16, "raise LimitNOFILE to use all 128 CPUs"},
-		{"threads", limits{1024, plenty, 64, "TasksMax"}, 16, "raise TasksMax to use all 128 CPUs"},
-		{"memory", limits{1024, 256 << 20, plenty, ""}, 16, "raise the memory limit to use all 128 CPUs"},
-		{"hardly any threads", limits{plenty, plenty, 3, "TasksMax"}, 1, "raise TasksMax to use all 128 CPUs"},
+		{"descriptors", limits{256, 1 << 30, plenty, ""}, 16, "to use all 128 CPUs, raise LimitNOFILE and reload the node"},
+		{"threads", limits{1024, plenty, 64, "TasksMax"}, 16, "to use all 128 CPUs, raise TasksMax and reload the node"},
+		{"memory", limits{1024, 256 << 20, plenty, ""}, 16, "to use all 128 CPUs, raise the memory limit and reload the node"},
+		{"hardly any threads", limits{plenty, plenty, 3, "TasksMax"}, 1, "to use all 128 CPUs, raise TasksMax and reload the node"},
 	} {
 		if n, why := tt.limits.fit(128); n != tt.want || why != tt.why {
 			t.Errorf("%s: %d, %q", tt.name, n, why)

@@ -2,7 +2,6 @@ package memory
 
 import (
 	"math"
-	"os"
 	"path/filepath"
 	"runtime/metrics"
 	"strconv"
@@ -51,8 +50,8 @@ func readAllowance(root string) (a Allowance) {
 		limitBy("memory.max", "MemoryMax")
 		limitBy("memory.high", "MemoryHigh") // Above it, the kernel slows the process down so much that it cannot serve.
 	}
-	// Only version 1 tells a container the limits of the groups above it. The own group's file is the cheapest to read.
-	if len(groups) > 0 && !groups[0].Unified {
+	// Only version 1 tells a container the limits of the groups above it.
+	if len(groups) > 0 && !groups[0].Unified && !groups[len(groups)-1].SeesAll() {
 		if n, ok := groups[0].Field("memory.stat", "hierarchical_memory_limit"); ok {
 			a.lower(Allowance{Bytes: max(n, 1), Source: "a cgroup outside the container"})
 		}
@@ -99,8 +98,7 @@ func machineBytes(root string) uint64 {
 
 // bytesIn returns the value of a line such as "MemTotal: 1024 kB" in a file of proc(5), or 0.
 func bytesIn(path, key string) uint64 {
-	text, _ := os.ReadFile(path)
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(cgroup.ReadFile(path)) {
 		if value, ok := strings.CutPrefix(line, key); ok {
 			kib, _ := strconv.ParseUint(strings.TrimSpace(strings.TrimSuffix(value, " kB\n")), 10, 64)
 			return kib << 10
