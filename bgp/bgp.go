@@ -99,6 +99,13 @@ type SessionStatus struct {
 	// OtherFamily is the name of another neighbor whose session is with the same router
 	// and announces Unspoken. It is empty if there is none.
 	OtherFamily string
+	// NoIPv4 and NoIPv6 say that the established session cannot carry routes of that family.
+	NoIPv4, NoIPv6 bool
+	// Refused says that the session is down because one side has rejected the other's OPEN, so that waiting will not help.
+	Refused bool
+	// Unacknowledged says that the password or the TTL of the established session has changed, and that the router has not
+	// answered since. There is no event when it answers.
+	Unacknowledged bool
 	// LastError says why the session last ended or could not start. It is empty if neither has happened.
 	LastError string
 	Flaps     int         // number of times that an established session was lost

@@ -95,3 +95,26 @@ func (s *session) acknowledged(ctx context.Context, l *link) bool {
 		}
 	}
 }
+
+// testOptions gives the router's TCP something to acknowledge after the password or the TTL has changed. The kernels drop
+// packets that do not match, so a mistake would otherwise show only when the hold time expires.
+func (s *session) testOptions(l *link) {
+	if n, err := relay.Unacknowledged(l.router); err == nil && n == 0 { // With an empty queue, the write cannot block.
+		_ = l.router.SetWriteDeadline(time.Now().Add(s.params.holdTime))
+		_, _ = l.router.Write(appendMessage(nil, typeKeepalive)) // The relay reports a broken connection.
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.retuned = l
+}
+
+// awaitsAcknowledgement reports whether testOptions has had no answer on the present connection. The caller holds mu.
+func (s *session) awaitsAcknowledgement() bool {
+	if s.retuned == s.link {
+		if n, err := relay.Unacknowledged(s.link.router); err != nil || n > 0 {
+			return true
+		}
+	}
+	s.retuned = nil
+	return false
+}

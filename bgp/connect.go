@@ -63,6 +63,7 @@ func (s *session) tune(t transport, own []netip.Addr) {
 		s.mu.Unlock()
 		return
 	}
+	retunes := s.transport.Options != t.Options && s.state == stateEstablished
 	s.transport = t
 	l, interrupt := s.link, s.interrupt
 	s.mu.Unlock()
@@ -76,6 +77,9 @@ func (s *session) tune(t transport, own []netip.Addr) {
 	if l != nil {
 		if err := s.options().Change(l.router); err != nil {
 			s.log.Warn("could not change the options of the BGP connection", "error", err)
+		}
+		if retunes {
+			s.testOptions(l)
 		}
 	}
 }

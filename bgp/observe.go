@@ -131,6 +131,9 @@ func (o *observer) weigh(n notification) weight {
 	if o.state != stateEstablished && (n.code == codeHoldExpired || n.code == codeCease && n.subcode == ceaseBFDDown) {
 		return stalled
 	}
+	if n.code == codeOpen {
+		return rejected
+	}
 	return told
 }
 

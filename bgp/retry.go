@@ -56,6 +56,7 @@ const (
 	wordless         // the router accepted a connection and closed it without a reason
 	stalled          // the opening of the session did not continue, without a reason
 	told             // the router or this node has given a reason
+	rejected         // that reason is an error in an OPEN, such as a wrong ASN
 )
 
 // blame is the reason why a session is not established, as far as it is known.

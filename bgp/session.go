@@ -96,6 +96,7 @@ type session struct {
 	flaps     int
 	stopping  bool
 	link      *link         // the present connection; nil if there is none
+	retuned   *link         // the connection on which the router has yet to answer after a change of options
 	news      chan struct{} // closed and replaced whenever the fields above or link's observer change
 
 	hurry chan struct{} // has room for one value; makes run try again at once
@@ -417,6 +418,7 @@ func (s *session) status() SessionStatus {
 		Neighbor: s.params.name, Established: s.state == stateEstablished, State: s.state,
 		Since: s.since, LastError: s.lastError, Flaps: s.flaps, Address: s.params.shown(s.found.Router), ASN: s.params.asn,
 	}
+	st.Refused = !st.Established && s.blame.weight == rejected
 	if problem := s.found.Problem; problem != "" && !st.Established {
 		if st.LastError = problem; s.found.Router.IsValid() && s.lastError != "" {
 			st.LastError += "; " + s.lastError
@@ -424,6 +426,10 @@ func (s *session) status() SessionStatus {
 	}
 	if st.Established && s.link != nil {
 		st.ASN = s.link.observer.peer.ASN
+		st.NoIPv4, st.NoIPv6 = !s.link.observer.peer.IPv4, !s.link.observer.peer.IPv6
+		if st.Unacknowledged = s.awaitsAcknowledgement(); st.Unacknowledged {
+			st.LastError = "the router has not answered since the password or the TTL changed: " + s.transport.Suspicion()
+		}
 		st.Announced = slices.SortedFunc(maps.Keys(s.link.observer.told), comparePrefix)
 		for p := range s.routes {
 			if !s.link.observer.negotiated(p) {

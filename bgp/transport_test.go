@@ -221,6 +221,13 @@ func TestANewPasswordOnBothSidesResetsNothing(t *testing.T) {
 	if st := s.Status()[0]; !st.Established || st.Flaps != 0 {
 		t.Errorf("status: %+v", st)
 	}
+	eventually(t, "the acknowledgement", func() bool { return !s.Status()[0].Unacknowledged })
+
+	n.Password = "only here"
+	reconcile(t, s, state(n))
+	if st := s.Status()[0]; st.Established && !st.Unacknowledged {
+		t.Errorf("with a password that the router lacks: %+v", st)
+	}
 }
 
 func TestAPassiveSessionIsBackAfterTheRouter(t *testing.T) {
