@@ -39,26 +39,6 @@ func paramsOf(s State, n Neighbor) params {
 	}
 }
 
-// Replaced returns the names of the neighbors whose sessions must end, so that the sessions of the next state can begin.
-// It returns none if sessions only begin, or only end.
-func (s State) Replaced(next State) (neighbors []string) {
-	begins := make(map[params]bool, len(next.Neighbors))
-	for _, n := range next.Neighbors {
-		begins[paramsOf(next, n)] = true
-	}
-	for _, n := range s.Neighbors {
-		p := paramsOf(s, n)
-		if !begins[p] {
-			neighbors = append(neighbors, n.Name)
-		}
-		delete(begins, p)
-	}
-	if len(begins) == 0 {
-		return nil
-	}
-	return neighbors
-}
-
 // stopTimeout limits how long the end of a session may take.
 const stopTimeout = time.Second
 

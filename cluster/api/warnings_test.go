@@ -17,7 +17,7 @@ func TestEveryChangeWarnsThatAVIPLosesItsLastNeighbor(t *testing.T) {
 	}
 	warns := func(answer interface{ GetWarnings() []string }, err error) {
 		t.Helper()
-		if err != nil || !strings.HasPrefix(strings.Join(answer.GetWarnings(), ""), "VIP web will be withdrawn") {
+		if err != nil || !strings.Contains(strings.Join(answer.GetWarnings(), ""), "be withdrawn and become unreachable") {
 			t.Errorf("got %q, %v", answer.GetWarnings(), err)
 		}
 	}

@@ -52,13 +52,15 @@ type Meta struct {
 	// LogFailed says that the node takes no part in Raft, for example because its log is
 	// damaged.
 	LogFailed bool
-	// Partial says that the node runs its version without the newest objects of some owner.
+	// Partial says that the node runs its version without the newest objects of some owner, or that its network settings have failed.
 	Partial bool
 	// Memory is how much memory the node may use, in bytes, rounded down to a MiB. It is 0 if
 	// this is unknown.
 	Memory uint64
 	// Shifts changes shortly before the node announces another link bandwidth, and again when it does. Routers then move flows.
 	Shifts uint8
+	// Rollout lets the nodes take turns with a change of the network settings.
+	Rollout Rollout
 	// Own has the node's ports and the addresses of its interfaces. Only the first ones are sent if there is no room for
 	// all. It is empty for the previous release.
 	Own []nodeaddr.Hash
@@ -129,6 +131,7 @@ const (
 	tagShifts     // one byte
 	tagOwn        // uint32, big-endian, for each hash
 	tagSoftware   // text
+	tagRollout    // see Rollout.encode
 )
 
 const (
@@ -201,6 +204,9 @@ func (m Meta) encode() ([]byte, error) {
 		field(tagUnwell, all)
 	}
 	fits := func(value []byte) bool { return len(b)+2+len(value) <= memberlist.MetaMaxSize }
+	if rollout := m.Rollout.encode(); m.Rollout.Settings != 0 && fits(rollout) {
+		field(tagRollout, rollout)
+	}
 	if revision := binary.AppendUvarint(nil, m.Revision); m.Revision != 0 && fits(revision) {
 		field(tagRevision, revision)
 	}
@@ -297,6 +303,8 @@ func decodeMeta(b []byte) (Meta, error) {
 			for m.Own = nil; len(value) >= 4; value = value[4:] {
 				m.Own = append(m.Own, nodeaddr.Hash(binary.BigEndian.Uint32(value)))
 			}
+		case tagRollout:
+			m.Rollout, err = decodeRollout(value)
 		case tagShortfalls:
 			m.Shortfalls, err = decodeShortfalls(value)
 		case tagApart:

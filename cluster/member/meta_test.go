@@ -22,7 +22,8 @@ func full() Meta {
 		Apart:      &Apart{IPv6: true, Unwell: []uint32{7}},
 		Shortfalls: &Shortfalls{3: 1, 127: 128},
 		Build:      1 << 60, Outdated: true, LogFailed: true, Memory: 256 << 20, Revision: 300, Shifts: 200,
-		Own: nodeaddr.OfPort("192.0.2.1:9090"),
+		Rollout: Rollout{Settings: 1 << 31, Phase: Failed, Risk: OnlyCarrier, Holding: true},
+		Own:     nodeaddr.OfPort("192.0.2.1:9090"),
 	}
 }
 

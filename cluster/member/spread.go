@@ -89,7 +89,7 @@ func due(sent, want Meta, since time.Duration) (wait time.Duration, tell bool) {
 
 func sameButLoad(a, b Meta) bool {
 	return a.Control == b.Control && a.Ready == b.Ready && a.Draining == b.Draining && a.Outdated == b.Outdated && a.LogFailed == b.LogFailed && a.Partial == b.Partial &&
-		a.AppliedVersion == b.AppliedVersion && a.Shifts == b.Shifts &&
+		a.AppliedVersion == b.AppliedVersion && a.Shifts == b.Shifts && a.Rollout == b.Rollout &&
 		slices.Equal(a.Addresses, b.Addresses) && slices.Equal(a.Own, b.Own) &&
 		a.AllUnwell == b.AllUnwell && slices.Equal(a.Unwell, b.Unwell) && sameApart(a.Apart, b.Apart) &&
 		(a.Shortfalls == b.Shortfalls || a.Shortfalls != nil && b.Shortfalls != nil && *a.Shortfalls == *b.Shortfalls)

@@ -109,7 +109,7 @@ func TestTwoUplinks(t *testing.T) {
 		r.put("none.yaml", strings.Replace(document, "asn: external", "asn: external, announce_node: false", 2))
 		r.put("wrong.yaml", strings.Replace(document, "asn: external", "asn: 64999", 2))
 		r.does("n1", "pharos apply -f wrong.yaml --wait")
-		r.sees("n1", "pharos get announcements", "12 of 24 are announced")
+		r.sees("n1", "pharos get announcements", "20 of 24 are announced")
 		r.does("n1", "pharos apply -f cluster.yaml --wait")
 		whole()
 		r.does("n1", "pharos apply -f none.yaml --wait")

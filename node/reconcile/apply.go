@@ -115,8 +115,8 @@ func (r *Reconciler) apply(ctx context.Context, desired fsm.Desired) (fsm.Desire
 	removes := slices.ContainsFunc(before, gone)
 	if removes {
 		stays := func(a netip.Addr) bool { return r.gates.IsOpen(a) && !gone(a) }
-		r.updateHolder(r.running.Snapshot.Config, stays)
-		state, err := r.bgp.state(r.running, stays)
+		r.updateHolder(r.network.live.Snapshot.Config, stays)
+		state, err := r.bgp.state(r.network.live, stays)
 		if err != nil {
 			return desired, fmt.Errorf("withdraw the removed VIPs: %w", err)
 		}

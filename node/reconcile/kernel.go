@@ -187,8 +187,8 @@ func (r *Reconciler) forward(ctx context.Context, now time.Time) {
 	if k.forwarding == nil {
 		return
 	}
-	if k.running != r.running { // this takes long if there are many listeners
-		k.running, k.listeners = r.running, plan.ForwardedOf(r.running.Snapshot.Config)
+	if live := r.network.live; k.running != live { // this takes long if there are many listeners
+		k.running, k.listeners = live, plan.ForwardedOf(live.Snapshot.Config)
 	}
 	if t, known := k.wantedTable(r.drained, now.Sub(r.started) < ForwardPatience, now); known && (!k.told || !reflect.DeepEqual(t, k.table)) {
 		k.refusal = k.forwarding.Apply(t)

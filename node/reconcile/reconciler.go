@@ -18,6 +18,7 @@ import (
 	"github.com/pharos-lb/pharos/node/nodefile"
 	"github.com/pharos-lb/pharos/node/plan"
 	"github.com/pharos-lb/pharos/node/retired"
+	"github.com/pharos-lb/pharos/node/rollout"
 	"github.com/pharos-lb/pharos/node/tasks"
 	"github.com/pharos-lb/pharos/node/uplink"
 	"github.com/pharos-lb/pharos/node/vipcheck"
@@ -29,7 +30,7 @@ import (
 type Reconciler struct {
 	self      nodefile.Config
 	logger    *slog.Logger
-	secrets   plan.Secrets
+	secrets   secrets
 	proxy     dataPlane
 	selfCheck selfCheck   // nil: the node does not probe itself
 	holder    arpHolder   // nil: the node answers ARP and NDP for no VIP
@@ -63,7 +64,7 @@ type Reconciler struct {
 	retryAt    time.Time
 	postponed  postponement
 	parts      ownerParts
-	nextRound  time.Time // New turns for BGP sessions begin no earlier, so that the second node of the last round is back.
+	network    network
 	trial      ownTrials
 	translated plan.Translation // This caches the translation of the configuration that the proxy got last.
 	hops       plan.HopCount    // This has the numbers of next hops for the running configuration.
@@ -108,7 +109,7 @@ const stepInterval = time.Second
 
 // Options has what the reconciler needs apart from the speaker, the addresses and the proxy.
 type Options struct {
-	Secrets plan.Secrets
+	Secrets secrets
 
 	// These functions write the node's state to disk, in the background.
 	SaveApplied     func(fsm.Desired) error
@@ -116,12 +117,14 @@ type Options struct {
 	SaveInterim     func(discovery.Interim) // nil: interim servers are not kept for the next start
 	SaveSubstitutes func(Substitutes)       // nil: likewise
 	SaveUplinks     func([]config.Neighbor) // nil: likewise
+	SaveRollout     func(rollout.State)     // nil: likewise
 
 	// These were on disk when the node started.
 	Draining    bool
 	Interim     discovery.Interim
 	Substitutes Substitutes
 	Uplinks     []config.Neighbor
+	Rollout     rollout.State
 
 	// These subsystems may be nil.
 	SelfCheck  selfCheck
@@ -163,6 +166,7 @@ func New(self nodefile.Config, speaker bgpSpeaker, addrs addresses, dp dataPlane
 			r.files.put(fileOfUplinks, func() { o.SaveUplinks(proven) })
 		}
 	})
+	r.network = r.newNetwork(o)
 	if len(o.Uplinks) > 0 {
 		r.Wake()
 	}
@@ -219,8 +223,8 @@ func (r *Reconciler) Run(ctx context.Context) error {
 			event = false
 		case <-r.proxy.Changes():
 		case <-sessions:
-			if r.running != nil && r.running.Snapshot.Config.Weighted() {
-				break // A lost session starts slowly.
+			if r.running != nil && r.running.Snapshot.Config.Weighted() || !r.network.state.Empty() {
+				break // A lost session starts slowly, and a rollout depends on the sessions.
 			}
 			// No gate depends on a session, so there is no step. But those who wait for the next
 			// View also look at the sessions.

@@ -18,6 +18,7 @@ const (
 	fileOfInterim
 	fileOfSubstitutes
 	fileOfUplinks
+	fileOfRollout
 	fileOfApplied
 	stateFileCount
 )

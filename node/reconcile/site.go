@@ -52,7 +52,7 @@ func (s *siteDrain) drained(now time.Time) bool {
 
 // followSite carries out the current phase of the site's drain.
 func (r *Reconciler) followSite(ctx context.Context, now time.Time) {
-	s, c := &r.site, &r.running.Snapshot.Config
+	s, c := &r.site, &r.network.live.Snapshot.Config
 	if o := s.offered.Load(); o != nil && o.SiteDrain != s.SiteDrain {
 		r.logger.Info("the site's drain changed", "phase", cmp.Or(o.Phase, "ended"))
 		s.SiteDrain, s.switched = o.SiteDrain, time.Time{}

@@ -21,6 +21,10 @@ func (r *Reconciler) step(ctx context.Context) {
 	case <-r.proxy.Changes(): // this step sees them, so they need none of their own
 	default:
 	}
+	if r.running != nil && r.frozen != silent {
+		r.relocate(ctx, now)
+		r.followNetwork(now)
+	}
 	r.followProbes(now)
 	if r.running == nil && r.frozen != silent {
 		// The cluster's configuration may be reachable only once the node's address is announced.
@@ -33,22 +37,23 @@ func (r *Reconciler) step(ctx context.Context) {
 		if !r.drained && !r.stopping && r.frozen == thawed {
 			r.loopback.repair(r.running.Snapshot.Config, r.proxy.QUICPorts)
 		}
-		r.relocate(ctx, now)
+		live := r.network.live
 		r.forward(ctx, now)
 		r.followSite(ctx, now)
 		r.moveGates(now)
 		r.bgp.weigher.Step(announce.WeightFacts{
-			Self: r.self.Name, Config: &r.running.Snapshot.Config, Open: r.gates.IsOpen, Sessions: r.bgp.speaker.Status,
+			Self: r.self.Name, Config: &live.Snapshot.Config, Open: r.gates.IsOpen, Sessions: r.bgp.speaker.Status,
 			Steered: r.steering != nil && r.steering.Whole(), TakingOver: r.takingOver,
 		}, now)
-		for _, t := range append(r.gates.Deadlines(r.started), r.trial.next(), r.postponed.until, r.site.switched.Add(siteQuiet), r.bgp.weigher.Next) {
+		due := []time.Time{r.trial.next(), r.postponed.until, r.site.switched.Add(siteQuiet), r.bgp.weigher.Next, r.network.outcome.Next}
+		for _, t := range append(r.gates.Deadlines(r.started), due...) {
 			if t.After(now) && t.Before(next) {
 				next = t
 			}
 		}
-		r.updateHolder(r.running.Snapshot.Config, r.gates.IsOpen)
-		r.bgp.followUplinks(r.running, &r.trial.of, now)
-		r.bgp.update(ctx, r.running, r.gates.IsOpen, r.leaving)
+		r.updateHolder(live.Snapshot.Config, r.gates.IsOpen)
+		r.bgp.followUplinks(live, &r.trial.of, now)
+		r.bgp.update(ctx, live, r.gates.IsOpen, r.leaving)
 	}
 	r.publish()
 	ended := time.Now()
@@ -94,9 +99,9 @@ func (r *Reconciler) followServices() {
 	case r.running == nil || r.drained || r.draining || r.stopping:
 		r.checks.Follow(nil)
 		r.serviced = nil
-	case r.serviced != r.running:
+	case r.serviced != r.network.live:
 		var checked []config.VIP
-		for _, v := range r.running.Snapshot.Config.VIPs {
+		for _, v := range r.network.live.Snapshot.Config.VIPs {
 			if v.Check != nil && v.SelectsNode(r.self.Name) {
 				checked = append(checked, v)
 			}
@@ -107,20 +112,21 @@ func (r *Reconciler) followServices() {
 			return
 		}
 		r.checks.Follow(opened.Effective().VIPs)
-		r.serviced = r.running
+		r.serviced = r.network.live
 	}
 }
 
 // moveGates collects what the node observes, and updates the gates of all VIPs.
 func (r *Reconciler) moveGates(now time.Time) {
-	c := &r.running.Snapshot.Config
+	live := r.network.live
+	c := &live.Snapshot.Config
 	f := announce.Facts{
-		Self: r.self.Name, Started: r.started, Running: r.running, Revision: r.trial.of.Revision, Canaries: r.trial.of.Canaries(),
+		Self: r.self.Name, Started: r.started, Running: live, Revision: r.trial.of.Revision, Canaries: r.trial.of.Canaries(),
 		Stopping: r.stopping, Draining: r.draining, SiteDrained: r.site.drained(now), TakingOver: r.takingOver, Inherited: r.inherited, ProbeFrom: r.probeFrom,
 		AddressErrors: r.loopback.errors, Proxy: r.proxy.Summary(), Checks: r.checks.Results(), Supplies: r.proxy.Supplies(),
 		SteeringStarts: r.steering != nil && !r.steering.Ready() && c.EffectiveSteering().On(),
 		Sessions:       r.bgp.speaker.Status, NotForwarded: r.kernel.notForwarded, Lag: r.proxy.Lag,
-		NextHops: func(v config.VIP, a netip.Addr) int { return r.hops.Count(r.running, r.self, v, a) },
+		NextHops: func(v config.VIP, a netip.Addr) int { return r.hops.Count(live, r.self, v, a) },
 	}
 	if r.selfCheck != nil {
 		f.Probes = r.selfCheck.State()
@@ -134,7 +140,7 @@ func (r *Reconciler) moveGates(now time.Time) {
 	if r.holder != nil {
 		f.Links = r.holder.Status()
 	}
-	f.Needs = r.confirmer.confirm(r.running, f.Supplies, f.Others)
+	f.Needs = r.confirmer.confirm(live, f.Supplies, f.Others)
 	before := r.gates.VIPs()
 	r.gates.Step(&f, now)
 	r.bgp.ranks = r.gates.Ranks()

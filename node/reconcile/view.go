@@ -14,6 +14,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/pulse"
 	"github.com/pharos-lb/pharos/node/announce"
 	"github.com/pharos-lb/pharos/node/plan"
+	"github.com/pharos-lb/pharos/node/rollout"
 	"github.com/pharos-lb/pharos/node/uplink"
 )
 
@@ -27,7 +28,8 @@ type View struct {
 	Failure        error            // This says why FailedRevision could not be applied.
 	OwnerFailures  map[string]error // This says why Config lacks the newest parts of these owners.
 	Unbound        []UnboundPort
-	Config         config.Config
+	Network        rollout.Outcome
+	Config         config.Config            // It has the previous settings of neighbors and VIPs that the node keeps.
 	Desired        fsm.Desired              // the state of the cluster that the configuration is from
 	Trials         []string                 // the IDs of the trials that run here
 	Gates          map[string]announce.Gate // by VIP: open if one of its addresses is
@@ -42,7 +44,8 @@ type View struct {
 	SiteDrain      fsm.SitePhase
 	Warnings       []string
 
-	replaced chan struct{} // closed when a newer View is there
+	networkChanged revisions
+	replaced       chan struct{} // closed when a newer View is there
 }
 
 // Replaced returns a channel that is closed when there is a newer View.
@@ -88,15 +91,21 @@ func (r *Reconciler) publish() {
 	v := &View{
 		Draining: r.draining, Drained: r.drained, SiteDrain: r.site.Phase, Failure: r.failure, OwnerFailures: r.parts.failures, Unbound: r.parts.ports.unbound, Warnings: r.parts.warnings(),
 		Gates: r.gates.VIPs(), AddressGates: r.gates.Addresses(), Shortfalls: r.gates.Shortfalls(), Handed: r.bgp.last, Peering: r.bgp.peering, replaced: make(chan struct{}),
-		Bandwidths: r.bgp.weigher.Bandwidths, Shifts: r.bgp.weigher.Shifts,
+		Bandwidths: r.bgp.weigher.Bandwidths, Shifts: r.bgp.weigher.Shifts, Network: r.network.outcome, networkChanged: r.network.changed,
 	}
 	v.Warnings = append(v.Warnings, r.nodes.warnings...)
 	if r.running != nil {
 		v.Version, v.Revision, v.Applied = r.running.Snapshot.Version, r.running.Revision, true
 		v.Config, v.Desired = r.running.Snapshot.Config, r.trial.agreed(r.parts.whole(*r.running))
+		if r.network.of == r.running {
+			v.Config = r.network.live.Snapshot.Config
+		}
 		for _, t := range r.running.Trials() {
 			v.Trials = append(v.Trials, t.ID)
 		}
+	}
+	if failure := v.Network.Failure; failure != nil {
+		v.Warnings = append(v.Warnings, failure.Error())
 	}
 	if warning := r.bgp.uplinks.Warning(time.Now()); warning != "" && v.Applied {
 		v.Warnings = append(v.Warnings, warning)

@@ -21,10 +21,13 @@ func (r *Reporter) Heartbeat() member.Meta {
 	v := r.Reconciler.View()
 	held, sessions := r.Holder.Status(), r.Speaker.Status()
 	status := withARP(describeVIPs(v, sessions), held)
+	// Status lists the failures of all partial nodes. A node that only waits because of another one has nothing to add.
+	ownFailure := v.Network.Failure != nil && v.Network.Report.Phase != member.Waiting
 	m := member.Meta{
 		Control: r.Self.Address, Addresses: texts(r.Self.Addresses),
 		Ready: ready(withoutOwnersVIPs(status, v)), Draining: status.Draining, AppliedVersion: status.AppliedVersion, Load: loadPerCore(), Memory: r.Memory,
-		Revision: v.Revision, Shifts: v.Shifts, Shortfalls: new(v.Shortfalls), Partial: len(v.OwnerFailures)+len(v.Unbound) > 0,
+		Revision: v.Revision, Shifts: v.Shifts, Shortfalls: new(v.Shortfalls), Rollout: v.Network.Report,
+		Partial: len(v.OwnerFailures)+len(v.Unbound) > 0 || ownFailure,
 	}
 	if r.Store.Outdated() != nil {
 		m.Outdated, m.Ready = true, false

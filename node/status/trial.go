@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -98,7 +99,7 @@ func (r *Reporter) Trial(id string) *pharosv1.NodeTrialResponse {
 	}
 	failure := v.OwnerFailures[trial.Owner]
 	if trial.Owner == config.Platform {
-		failure = v.Failure
+		failure = cmp.Or(v.Failure, v.Network.Failure)
 	}
 	if failure != nil {
 		out.Troubles = append(out.Troubles, &pharosv1.TrialTrouble{What: "configuration", Reason: failure.Error()})

@@ -29,7 +29,7 @@ type choice struct {
 }
 
 // using returns the neighbors to peer with.
-func (c *choice) using() []config.Neighbor { return replace(c.wanted, c.held) }
+func (c *choice) using() []config.Neighbor { return Replace(c.wanted, c.held) }
 
 // step takes the configured neighbors. carries reports whether the session with one of using has the node's addresses.
 func (c *choice) step(wanted []config.Neighbor, carries func(neighbor string) bool, now time.Time) {
@@ -85,8 +85,8 @@ func among(some, list []config.Neighbor) []config.Neighbor {
 	})
 }
 
-// replace returns the wanted neighbors with the held ones, which displace those with the same name or router.
-func replace(wanted, held []config.Neighbor) []config.Neighbor {
+// Replace returns the wanted neighbors with the held ones, which displace those with the same name or router.
+func Replace(wanted, held []config.Neighbor) []config.Neighbor {
 	return append(slices.DeleteFunc(slices.Clone(wanted), func(n config.Neighbor) bool {
 		return slices.ContainsFunc(held, func(h config.Neighbor) bool {
 			return h.Name == n.Name || h.Address == n.Address && h.Interface == n.Interface && h.Gateway == n.Gateway

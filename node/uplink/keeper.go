@@ -94,12 +94,17 @@ func carries(sessions []bgp.SessionStatus, neighbor string, a netip.Addr) bool {
 	})
 }
 
-// Warning says why the node does not peer as configured. It is empty if it does.
-func (k *Keeper) Warning(now time.Time) string {
-	var names []string
+// Held returns the names of the neighbors whose previous settings the node keeps.
+func (k *Keeper) Held() (names []string) {
 	for _, n := range k.choice.held {
 		names = append(names, n.Name)
 	}
+	return names
+}
+
+// Warning says why the node does not peer as configured. It is empty if it does.
+func (k *Keeper) Warning(now time.Time) string {
+	names := k.Held()
 	kept := fmt.Sprintf("this node keeps the previous settings of neighbor %s, so that its own address stays reachable", strings.Join(names, ", "))
 	switch {
 	case len(names) == 0:

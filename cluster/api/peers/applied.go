@@ -26,11 +26,16 @@ const DeadFor = 2 * time.Second
 
 // AwaitRevision asks all live members in parallel to answer when they run a revision.
 func (g *Group) AwaitRevision(ctx context.Context, revision uint64, timeout time.Duration) []*pharosv1.NodeApplied {
-	return g.AwaitOwner(ctx, config.Platform, revision, timeout)
+	return g.await(ctx, nil, revision, timeout)
 }
 
-// AwaitOwner is like AwaitRevision, but a member also fails if it runs the revision without an owner's part of it.
+// AwaitOwner is like AwaitRevision, but a member also fails if it runs the revision without an owner's part of it. For the
+// platform, that means that its new settings of neighbors or VIPs do not work there.
 func (g *Group) AwaitOwner(ctx context.Context, owner string, revision uint64, timeout time.Duration) []*pharosv1.NodeApplied {
+	return g.await(ctx, &owner, revision, timeout)
+}
+
+func (g *Group) await(ctx context.Context, owner *string, revision uint64, timeout time.Duration) []*pharosv1.NodeApplied {
 	admission.Pause(ctx)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -55,7 +60,7 @@ func (g *Group) AwaitOwner(ctx context.Context, owner string, revision uint64, t
 }
 
 // waitOne waits for one member, as long as it is alive.
-func (g *Group) waitOne(ctx context.Context, member Member, owner string, revision uint64) error {
+func (g *Group) waitOne(ctx context.Context, member Member, owner *string, revision uint64) error {
 	ctx, stop := g.WhileAlive(ctx, member.Name, DeadFor)
 	defer stop()
 	answer, err := g.askApplied(ctx, member, revision)
@@ -66,8 +71,8 @@ func (g *Group) waitOne(ctx context.Context, member Member, owner string, revisi
 		return errors.New("the node did not confirm the version in time")
 	case err != nil:
 		return errors.New(g.ReasonFor(member.Name, err))
-	case answer.GetAppliedRevision() >= revision && answer.GetOwnerErrors()[owner] != "":
-		return errors.New(answer.GetOwnerErrors()[owner])
+	case answer.GetAppliedRevision() >= revision && owner != nil && answer.GetOwnerErrors()[*owner] != "":
+		return errors.New(answer.GetOwnerErrors()[*owner])
 	case answer.GetAppliedRevision() >= revision:
 		return nil
 	case answer.GetApplyError() != "":

@@ -19,14 +19,16 @@ type gap struct {
 // unannounced warns of the BGP VIPs that lack a neighbor. present is the configuration that next replaces.
 // If members is empty, any node may be a member.
 func unannounced(present, next config.Config, members []string) (all []string) {
-	announced := map[string]bool{}
+	announced, arp := map[string]bool{}, map[string]bool{}
 	for _, v := range present.VIPs {
-		announced[v.Name] = v.Mode == config.ModeARP || !gapOf(present, v, members).whole
+		arp[v.Name] = v.Mode == config.ModeARP
+		announced[v.Name] = arp[v.Name] || !gapOf(present, v, members).whole
 	}
 	// A document without neighbors may have thousands of VIPs, so those with the same gap share a warning.
 	type finding struct {
 		gap
 		withdrawn bool
+		kept      bool // The nodes hold such a change back, unless it removes all neighbors.
 	}
 	var order []finding
 	vips := map[finding][]string{}
@@ -35,7 +37,8 @@ func unannounced(present, next config.Config, members []string) (all []string) {
 			continue
 		}
 		if g := gapOf(next, v, members); g.problem != "" {
-			f := finding{g, g.whole && announced[v.Name]}
+			f := finding{gap: g, withdrawn: g.whole && announced[v.Name]}
+			f.kept = f.withdrawn && (len(next.Neighbors) > 0 || arp[v.Name])
 			if vips[f] = append(vips[f], v.Name); len(vips[f]) == 1 {
 				order = append(order, f)
 			}
@@ -47,9 +50,13 @@ func unannounced(present, next config.Config, members []string) (all []string) {
 			subject, is = "VIPs "+some(vips[f]), "are"
 		}
 		effect := is + " only partly announced"
-		if f.withdrawn {
+		switch {
+		case f.kept:
+			effect = "would be withdrawn and become unreachable"
+			f.remedy += "; until then, the nodes keep the settings that work"
+		case f.withdrawn:
 			effect = "will be withdrawn and become unreachable"
-		} else if f.whole {
+		case f.whole:
 			effect = "will not be announced"
 		}
 		all = append(all, fmt.Sprintf("%s %s, because %s: %s", subject, effect, f.problem, f.remedy))

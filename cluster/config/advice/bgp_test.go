@@ -21,7 +21,7 @@ func TestAdviceAboutVIPsWithoutNeighbors(t *testing.T) {
 		{"ARP mode", "", "vips: [{name: web, addresses: [192.0.2.1], mode: arp}]", "", ""},
 		{"the last neighbor is removed", web + tor + "}]", web, "n1", "VIP web will be withdrawn and become unreachable, because there is no BGP neighbor"},
 		{"it was not announced before", web, web, "n1", "VIP web will not be announced"},
-		{"from ARP to BGP", "vips: [{name: web, addresses: [192.0.2.1], mode: arp}]", web, "n1", "VIP web will be withdrawn"},
+		{"from ARP to BGP", "vips: [{name: web, addresses: [192.0.2.1], mode: arp}]", web, "n1", "VIP web would be withdrawn"},
 		{"one warning for all", "", "vips: [{name: a, addresses: [192.0.2.1]}, {name: b, addresses: [192.0.2.2]}]", "", "VIPs a, b will not"},
 		{"IPv6 over an IPv4 session", "", dual + tor + "}]", "", ""},
 		{"one node may have IPv6", "", dual + tor + ", next_hops: {n1: [10.0.0.2]}}]", "", ""},
