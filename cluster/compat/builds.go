@@ -125,6 +125,35 @@ func (b *Builds) refresh(ctx context.Context) {
 	b.save()
 }
 
+// askSilent asks those of the members for their builds from which no heartbeats arrive, since only the gossip port may be
+// closed. It returns those that have answered.
+func (b *Builds) askSilent(ctx context.Context, members []string) (answered []string) {
+	heartbeats := b.cfg.Heartbeats()
+	var asking sync.WaitGroup
+	var mu sync.Mutex
+	for _, name := range members {
+		alive := slices.ContainsFunc(heartbeats, func(m Heartbeat) bool { return m.Name == name && m.Alive })
+		if _, same, _ := b.of(name); same || alive {
+			continue
+		}
+		asking.Go(func() {
+			lines, err := b.cfg.Ask(ctx, name)
+			if err != nil || len(lines) == 0 {
+				return // The member counts with the build that it ran last.
+			}
+			if reads, err := vocab.Parse(lines); err == nil {
+				b.note(name, reads.Fingerprint(), reads)
+				mu.Lock()
+				defer mu.Unlock()
+				answered = append(answered, name)
+			}
+		})
+	}
+	asking.Wait()
+	b.save()
+	return answered
+}
+
 // vocabulary returns what a fingerprint stands for. The caller holds mu.
 func (b *Builds) vocabulary(build uint64) (reads vocab.Vocabulary, known bool) {
 	switch {

@@ -287,3 +287,21 @@ func TestTheBuildOfAMemberThatHasJustJoinedIsSavedAtTheEnd(t *testing.T) {
 		})
 	}
 }
+
+func TestAMemberWithoutHeartbeatsIsAskedForItsBuild(t *testing.T) {
+	n := &fakeCluster{reads: map[string]vocab.Vocabulary{"n2": fsm.Understood()}}
+	newer := fsm.Command{Enroll: &fsm.Enroll{}}
+	older := maps.Clone(fsm.Previous())
+	maps.DeleteFunc(older, func(path string, _ vocab.Term) bool { return strings.HasPrefix(path, "command.enroll") })
+	b := n.builds(t.TempDir())
+	b.note("n2", older.Fingerprint(), older) // It was upgraded since.
+	if err := errors.Join(b.CheckForLeader(t.Context(), newer), b.CanRead(t.Context(), fsm.New(), newer)); err != nil || n.asked != 1 {
+		t.Errorf("after %d questions: %v", n.asked, err)
+	}
+	n.reads["n2"] = older
+	b.note("n2", older.Fingerprint(), older)
+	err := fmt.Sprint(b.CanRead(t.Context(), fsm.New(), newer))
+	if !strings.Contains(err, "upgrade n2") || strings.Contains(err, "remove") {
+		t.Errorf("an older member that answers: %s", err)
+	}
+}

@@ -25,7 +25,11 @@ func (b *Builds) CanRead(ctx context.Context, state fsm.State, c fsm.Command) er
 	if old := b.tooOldAmong(readers); len(old) > 0 && c.RemoveMember == nil && c.PutMember == nil && c.RevokeOperator == nil {
 		return status.Errorf(codes.FailedPrecondition, "%s, or use \"pharos member remove\"; nothing was changed", tooOld(old...))
 	}
-	return b.refuse(readers, func(v vocab.Vocabulary) ([]string, error) { return fsm.Lacks(v, state, c) })
+	lacks := func(v vocab.Vocabulary) ([]string, error) { return fsm.Lacks(v, state, c) }
+	if b.refuse(readers, lacks) == nil {
+		return nil
+	}
+	return b.refuse(readers, lacks, b.askSilent(ctx, readers)...)
 }
 
 // CheckForLeader refuses a command that a leader of another build could not check itself, because it does not know
@@ -42,6 +46,10 @@ func (b *Builds) CheckForLeader(ctx context.Context, c fsm.Command) error {
 		return nil
 	}
 	if missing, err := fsm.Lacks(reads, state, c); err == nil && len(missing) == 0 && len(b.tooOldAmong(b.readers(state))) == 0 {
+		return nil
+	}
+	b.askSilent(ctx, []string{leader})
+	if _, same, _ := b.of(leader); same {
 		return nil
 	}
 	return b.CanRead(ctx, state, c)
@@ -96,7 +104,8 @@ func (b *Builds) readers(state fsm.State) []string {
 }
 
 // refuse returns a status that names the members whose builds cannot read something, or nil if there are none.
-func (b *Builds) refuse(members []string, lacks func(vocab.Vocabulary) ([]string, error)) error {
+// Those in answered run, whatever the heartbeats say.
+func (b *Builds) refuse(members []string, lacks func(vocab.Vocabulary) ([]string, error), answered ...string) error {
 	alive := map[string]bool{}
 	for _, m := range b.cfg.Heartbeats() {
 		alive[m.Name] = m.Alive
@@ -116,7 +125,7 @@ func (b *Builds) refuse(members []string, lacks func(vocab.Vocabulary) ([]string
 		case err != nil:
 			return status.Error(codes.Internal, err.Error())
 		case len(missing) == 0:
-		case alive[name]:
+		case alive[name] || slices.Contains(answered, name):
 			reasons = append(reasons, fmt.Sprintf("%s runs an older build of pharos, which cannot read %s", name, listing.Some(missing)))
 			upgrade = append(upgrade, name)
 		default:
