@@ -96,7 +96,7 @@ func (n *Node) openControl(alone bool) (err error) {
 		Identity: n.identity, Cluster: clusterAPI{n.store, n}, Node: nodeAPI{n.reporter, n.history, n}, Liveness: livenessAPI{n}, Faults: drills,
 		Logger: n.logger, Dir: n.opts.Dir, Refusals: n.refusals, Memory: n.memory, ExpectHeap: memory.Expect,
 		Routes:      host.Routes{Migrated: inherit.Migrated, Unmigrated: inherit.Unmigrated},
-		ClusterTime: n.clusterTime,
+		ClusterTime: n.clusterTime, ProbeGossip: n.peers().ProbeGossip,
 	})
 	if err != nil {
 		return err

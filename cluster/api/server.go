@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -31,6 +32,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/observe"
 	"github.com/pharos-lb/pharos/cluster/api/peers"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/portcheck"
 	"github.com/pharos-lb/pharos/cluster/api/prepare"
 	"github.com/pharos-lb/pharos/cluster/api/redact"
 	"github.com/pharos-lb/pharos/cluster/api/rest"
@@ -57,6 +59,8 @@ type Config struct {
 	Liveness peers.Liveness
 	Faults   injection.Injector // nil if no faults can be injected into this node
 	Logger   *slog.Logger
+	// ProbeGossip lets the Server look for closed ports between this node and the members. If it is nil, the Server does not.
+	ProbeGossip portcheck.GossipProbe
 	// Refusals returns the reasons why this node refuses a valid configuration. If it is nil,
 	// the node accepts every valid configuration.
 	Refusals config.Refusals
@@ -116,6 +120,7 @@ type Server struct {
 
 	identity *security.Identity
 	builds   *compat.Builds
+	ports    *portcheck.Checker
 	logger   *slog.Logger
 	stopping chan struct{} // closed when Run ends
 }
@@ -169,13 +174,14 @@ func compose(c Config) *Server {
 	builds := compat.New(compat.Config{
 		Self: c.Identity.Name(), Dir: c.Dir, Cluster: c.Cluster, Members: group.MemberNames, Heartbeats: group.Heartbeats, Ask: group.AskBuild, Logger: c.Logger,
 	})
+	ports := &portcheck.Checker{Self: c.Identity.Name(), Members: group, Gossip: c.ProbeGossip, Logger: c.Logger}
 	preparer := prepare.New(h, c.Liveness, redactor, builds, refusals, c.Memory, c.ExpectHeap)
 	proposer := &leader.Service{Host: h, Peers: group, Builds: builds, Validate: preparer.Validate, CheckTrials: preparer.CheckTrials, Clock: c.ClusterTime, LeaderWait: c.LeaderWait, ReadWait: c.ReadWait}
 	auditor := &auditing.Service{Host: h, Peers: group, Audits: audit.Open(c.Dir, c.Identity.Name(), audit.Usual, c.Logger), Stopping: stopping}
 	enroller := trust.New(h, verifier, group, proposer)
 	authorizer := access.New(h, verifier, group, proposer, auditor, enroller)
 	rotator := &rotation.Service{Host: h, Peers: group, Leader: proposer, Auditor: auditor, Access: authorizer}
-	warnings := func() []string { return append(builds.Warnings(), rotator.Warnings()...) }
+	warnings := func() []string { return slices.Concat(builds.Warnings(), rotator.Warnings(), ports.Warnings()) }
 	statuses := &nodestatus.Service{Host: h, Peers: group, ClusterWarnings: warnings}
 	operations := &traffic.Service{Host: h, Liveness: c.Liveness, Peers: group, Leader: proposer, Auditor: auditor, Statuses: statuses}
 	return &Server{
@@ -187,16 +193,17 @@ func compose(c Config) *Server {
 		},
 		configureService: &configure.Service{
 			Host: h, Redactor: redactor, Peers: group, Builds: builds, Preparer: preparer, Leader: proposer, Auditor: auditor, Rotator: rotator, Traffic: operations,
+			Ports: ports,
 		},
 		trialService: &trial.Service{
 			Host: h, Peers: group, Builds: builds, Preparer: preparer, Leader: proposer, Auditor: auditor, Rotator: rotator, Statuses: statuses,
 		},
 		drillsService:  &drills.Service{Host: h, Faults: c.Faults, Peers: group, Leader: proposer, Auditor: auditor, Statuses: statuses},
-		observeService: observe.New(h, redactor, group, preparer, statuses),
+		observeService: observe.New(h, redactor, group, preparer, statuses, ports),
 		eventsService:  &events.Service{Host: h, Peers: group, Access: authorizer, Stopping: stopping},
 		logsService:    &logs.Service{Host: h, Peers: group, Stopping: stopping},
 
-		identity: c.Identity, builds: builds, logger: c.Logger, stopping: stopping,
+		identity: c.Identity, builds: builds, ports: ports, logger: c.Logger, stopping: stopping,
 	}
 }
 
@@ -224,7 +231,7 @@ func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 	defer cancel()
 	defer s.eventsService.Wait()
 	context.AfterFunc(running, func() { close(s.stopping) })
-	for _, task := range []func(context.Context){s.builds.Run, s.RecordTokenUses, s.JudgeTrials, s.SealCredentials} {
+	for _, task := range []func(context.Context){s.builds.Run, s.ports.Run, s.RecordTokenUses, s.JudgeTrials, s.SealCredentials} {
 		background.Go(func() { task(running) })
 	}
 

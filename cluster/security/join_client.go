@@ -122,7 +122,8 @@ func dialJoin(ctx context.Context, address string, ca Fingerprint) (net.Conn, er
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
 	if err != nil {
-		return nil, fmt.Errorf("cannot connect: %w: check the address, and whether \"pharos serve\" runs there", err)
+		return nil, fmt.Errorf("cannot connect: %w: check the address, and whether \"pharos serve\" runs there, "+
+			"and that no firewall blocks TCP to %s", err, address)
 	}
 	secured := tls.Client(conn, joinTLS(ca))
 	if err := secured.HandshakeContext(ctx); err != nil {

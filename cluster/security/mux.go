@@ -150,7 +150,9 @@ func (m *Mux) handshake(ctx context.Context, accepted net.Conn) {
 	raw := &visit{Conn: accepted}
 	conn := tls.Server(raw, m.config)
 	if err := conn.HandshakeContext(ctx); err != nil {
-		m.logger.Info("control connection refused", "remote", raw.RemoteAddr().String(), "error", err)
+		if !errors.Is(err, io.EOF) { // Members and monitoring connect only to see that the port is open.
+			m.logger.Info("control connection refused", "remote", raw.RemoteAddr().String(), "error", err)
+		}
 		if !broken(err) {
 			m.refused(raw.RemoteAddr(), err)
 		}

@@ -3,6 +3,7 @@
 package membership
 
 import (
+	"context"
 	"net/netip"
 
 	"github.com/pharos-lb/pharos/cluster/member"
@@ -54,6 +55,18 @@ func (p Peers) Addresses() []string {
 		add(address)
 	}
 	return out
+}
+
+// ProbeGossip is a portcheck.GossipProbe.
+func (p Peers) ProbeGossip(name string, control netip.AddrPort) (netip.AddrPort, func(context.Context) bool) {
+	own, _ := nodefile.ParseHostPort(p.Self.Gossip) // Validate has checked it
+	address := netip.AddrPortFrom(control.Addr(), own.Port())
+	for _, m := range p.Members.Members() {
+		if heard, err := netip.ParseAddrPort(m.Gossip); err == nil && m.Name == name {
+			address = heard
+		}
+	}
+	return address, func(ctx context.Context) bool { return p.Members.Ping(ctx, name, address) }
 }
 
 // GossipSeeds returns the addresses to which this node sends its first heartbeats. All

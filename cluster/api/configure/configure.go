@@ -20,6 +20,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/outage"
 	"github.com/pharos-lb/pharos/cluster/api/peers"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/portcheck"
 	"github.com/pharos-lb/pharos/cluster/api/prepare"
 	"github.com/pharos-lb/pharos/cluster/api/redact"
 	"github.com/pharos-lb/pharos/cluster/api/rotation"
@@ -39,6 +40,7 @@ type Service struct {
 	Redactor *redact.Redactor
 	Peers    *peers.Group
 	Builds   *compat.Builds
+	Ports    *portcheck.Checker
 	Preparer *prepare.Preparer
 	Leader   *leader.Service
 	Auditor  *auditing.Service
@@ -116,6 +118,9 @@ func (s *Service) apply(ctx context.Context, request *pharosv1.ApplyRequest, pre
 		Changes: view.ChangesOf(note.Owner, present.Config, cfg),
 	}
 	response.Warnings = advice.ForChange(present.Config.Part(note.Owner), part, s.Peers.NodeNames(state))
+	if note.Owner == config.Platform {
+		response.Warnings = append(response.Warnings, s.Ports.Warnings()...)
+	}
 	if request.OfVersion != nil && note.Owner == config.Platform {
 		if owners := history.OwnersSince(state, request.GetOfVersion()); len(owners) > 0 {
 			response.Warnings = append(response.Warnings, "only the platform's objects are rolled back: for the later changes of "+listing.Some(owners)+", add --owner")

@@ -66,7 +66,8 @@ func noLeader(version uint64, failure error) error {
 		return apierr.WithDetail(codes.Unavailable, &pharosv1.NotLeader{}, "no leader: this node takes no part in the cluster: %v; it still serves version %d", failure, version)
 	}
 	return apierr.WithDetail(codes.Unavailable, &pharosv1.NotLeader{},
-		"no leader: a majority of the members must be up and reach each other; nothing was changed, and version %d is still served", version)
+		"no leader: a majority of the members must be up and reach each other on the control port (TCP 7443 by default); "+
+			"nothing was changed, and version %d is still served", version)
 }
 
 // unreachedLeader is the error of a try that could not connect to the leader.

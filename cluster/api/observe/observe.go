@@ -16,6 +16,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/nodestatus"
 	"github.com/pharos-lb/pharos/cluster/api/peers"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
+	"github.com/pharos-lb/pharos/cluster/api/portcheck"
 	"github.com/pharos-lb/pharos/cluster/api/prepare"
 	"github.com/pharos-lb/pharos/cluster/api/redact"
 	"github.com/pharos-lb/pharos/cluster/api/scope"
@@ -30,14 +31,20 @@ type Service struct {
 	peers    *peers.Group
 	preparer *prepare.Preparer
 	statuses *nodestatus.Service
+	ports    *portcheck.Checker
 
 	// comparing is a lock that is held while this node compares requests: see NodeRequests.
 	comparing chan struct{}
 }
 
 // New makes a Service. It starts nothing.
-func New(h host.Host, redactor *redact.Redactor, peers *peers.Group, preparer *prepare.Preparer, statuses *nodestatus.Service) *Service {
-	return &Service{Host: h, redactor: redactor, peers: peers, preparer: preparer, statuses: statuses, comparing: make(chan struct{}, 1)}
+func New(
+	h host.Host, redactor *redact.Redactor, peers *peers.Group, preparer *prepare.Preparer,
+	statuses *nodestatus.Service, ports *portcheck.Checker,
+) *Service {
+	return &Service{
+		Host: h, redactor: redactor, peers: peers, preparer: preparer, statuses: statuses, ports: ports, comparing: make(chan struct{}, 1),
+	}
 }
 
 // Status implements pharosv1.ControlServer.
@@ -67,7 +74,11 @@ func (s *Service) scope(owner string) scope.Scope { return scope.Of(owner, s.Nod
 func (s *Service) Members(ctx context.Context, request *pharosv1.MembersRequest) (*pharosv1.MembersResponse, error) {
 	members := s.peers.Describe()
 	if request.GetProblems() {
-		s.addProblems(ctx, members)
+		s.addProblems(ctx, members) // They include this node's warnings about closed ports.
+	} else {
+		for _, m := range members {
+			m.Problems = s.ports.Of(m.GetName())
+		}
 	}
 	return &pharosv1.MembersResponse{Members: s.scope(request.GetOwner()).Members(members)}, nil
 }

@@ -26,6 +26,11 @@ func newMemberListCommand(o *cli.Options) *cobra.Command {
 				members := views.MembersOf(answer.GetMembers())
 				return o.Show(cmd, members, func(w io.Writer) {
 					views.MemberTable(w, members)
+					for _, m := range answer.GetMembers() {
+						for _, problem := range m.GetProblems() {
+							views.Warn(w, problem)
+						}
+					}
 					views.Warn(w, views.QuorumWarning(members))
 				})
 			})
