@@ -4,6 +4,7 @@ package status
 import (
 	"context"
 	"iter"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -110,7 +111,7 @@ func (r *Reporter) statusWith(v *reconcile.View, traffic proxy.Status) *pharosv1
 	if warning := credentials.CAWarning(r.Identity.AuthorityEnds(), time.Now()); warning != "" {
 		out.Warnings = append(out.Warnings, warning)
 	}
-	out.Warnings = append(out.Warnings, bfdWarnings(r.Speaker.Status(), time.Now())...)
+	out.Warnings = append(out.Warnings, bfdWarnings(r.Speaker.Status(), time.Now(), offLink(v.Config, net.InterfaceAddrs))...)
 	out.Warnings = append(out.Warnings, r.clockWarnings()...)
 	out.Warnings = append(out.Warnings, heldWarnings(v.Config, r.Names)...)
 	out.Warnings = append(out.Warnings, r.Denylist.Warnings()...)
@@ -118,7 +119,7 @@ func (r *Reporter) statusWith(v *reconcile.View, traffic proxy.Status) *pharosv1
 	out.Warnings = append(out.Warnings, tracingWarnings(r.Traces.Status())...)
 	steered := r.Steering.Status()
 	out.Steering = describeSteering(steered)
-	out.Warnings = append(out.Warnings, steeringWarnings(steered)...)
+	out.Warnings = append(out.Warnings, steeringWarnings(steered, v.Config)...)
 	out.Warnings = append(out.Warnings, quicWarnings(r.Proxy.QUICSteering())...)
 	for i, w := range out.Warnings { // they may have the names of files, which are not always text
 		out.Warnings[i] = strings.ToValidUTF8(w, "\uFFFD")

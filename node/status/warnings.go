@@ -2,10 +2,13 @@ package status
 
 import (
 	"fmt"
+	"net"
+	"slices"
 	"time"
 
 	"github.com/pharos-lb/pharos/bgp"
 	"github.com/pharos-lb/pharos/bgp/bfd"
+	"github.com/pharos-lb/pharos/cluster/config"
 	"github.com/pharos-lb/pharos/node/status/otlp"
 	"github.com/pharos-lb/pharos/proxy/quicnet/route"
 	"github.com/pharos-lb/pharos/proxy/xdp/steer"
@@ -15,17 +18,42 @@ import (
 const bfdSetup = 5 * time.Second
 
 // bfdWarnings returns a warning for each router that sends this node traffic without the BFD that is configured.
-func bfdWarnings(sessions []bgp.SessionStatus, now time.Time) (warnings []string) {
+func bfdWarnings(sessions []bgp.SessionStatus, now time.Time, isOffLink func(bgp.SessionStatus) bool) (warnings []string) {
 	for _, s := range sessions {
 		if s.Established && s.BFD != nil && s.BFD.State != bfd.Up && now.Sub(s.Since) >= bfdSetup {
-			warnings = append(warnings, fmt.Sprintf("BFD with %s is down, so that router notices a failure of this node only after BGP's hold time, 3s or more: %s", s.Neighbor, s.BFD.Reason))
+			reason := s.BFD.Reason
+			if isOffLink(s) {
+				reason = fmt.Sprintf("%s is on none of this node's subnets, and BFD needs the router's address on the node's own link: "+
+					"replace the neighbor's address by gateway: ipv4 or ipv6, write one neighbor for each link, or set multihop", s.Address)
+			}
+			warnings = append(warnings, fmt.Sprintf(
+				"BFD with %s is down, so that router notices a failure of this node only after BGP's hold time, 3s or more: %s",
+				s.Neighbor, reason))
 		}
 	}
 	return warnings
 }
 
+// offLink returns a function that reports whether a single-hop neighbor has an address outside this machine's subnets. BGP
+// works with any address of the router, but the router sends BFD packets from its address on the link (RFC 5881 6).
+func offLink(c config.Config, local func() ([]net.Addr, error)) func(bgp.SessionStatus) bool {
+	return func(s bgp.SessionStatus) bool {
+		written := slices.ContainsFunc(c.Neighbors, func(n config.Neighbor) bool {
+			return n.Name == s.Neighbor && n.Address.IsValid() && n.Multihop <= 1
+		})
+		if !written || s.Address.IsLinkLocalUnicast() || s.BFD.Detection > 0 { // The last says that packets have arrived.
+			return false
+		}
+		subnets, err := local()
+		return err == nil && !slices.ContainsFunc(subnets, func(a net.Addr) bool {
+			subnet, ok := a.(*net.IPNet)
+			return ok && subnet.Contains(s.Address.AsSlice())
+		})
+	}
+}
+
 // steeringWarnings returns a warning for each thing that steering cannot do, with the reason.
-func steeringWarnings(s steer.Status) []string {
+func steeringWarnings(s steer.Status, c config.Config) []string {
 	const cut = "connections break when a router moves them to another node"
 	if !s.On {
 		if s.Reason == "" {
@@ -36,7 +64,8 @@ func steeringWarnings(s steer.Status) []string {
 	var out []string
 	for _, n := range s.Nodes {
 		if n.Alive && n.Decided && !n.Works {
-			out = append(out, fmt.Sprintf("packets cannot be forwarded to %s, so %s: %s", n.Name, cut, n.Why))
+			out = append(out, fmt.Sprintf("packets cannot be forwarded to %s (UDP port %d), so %s: %s",
+				n.Name, c.EffectiveSteering().Port, cut, n.Why))
 		}
 	}
 	return out
