@@ -28,6 +28,24 @@ func Unused(dir string) error {
 	return lock.Close()
 }
 
+// Peek returns the state that the whole log of a node results in. The error wraps ErrInUse if the node runs.
+// It reads a temporary copy, since opening a store writes to it.
+func Peek(cfg Config) (fsm.State, error) {
+	if err := Unused(cfg.Dir); err != nil {
+		return fsm.State{}, err
+	}
+	temporary, err := os.MkdirTemp("", "pharos-store-")
+	if err != nil {
+		return fsm.State{}, err
+	}
+	defer func() { _ = os.RemoveAll(temporary) }()
+	if err := os.CopyFS(raftDir(temporary), os.DirFS(raftDir(cfg.Dir))); err != nil {
+		return fsm.State{}, err
+	}
+	cfg.Dir = temporary
+	return replay(cfg.withDefaults())
+}
+
 // Renew replaces the node's store by an empty one, and returns the directory where the old
 // store is kept. Call it only after the node has lost its vote, since the node forgets its
 // earlier votes and the log entries that it had confirmed.

@@ -127,6 +127,7 @@ func (k key) call(ctx context.Context, peer netip.AddrPort, req request) (answer
 	if err := json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&a); err != nil {
 		return answer{}, err
 	}
+	a.clockOffset = time.Until(a.Time)
 	if a.Error != "" {
 		return answer{}, fmt.Errorf("it failed with %q", a.Error)
 	}
@@ -144,6 +145,7 @@ func (k key) serve(raw net.Conn, config *tls.Config, handle func(request) answer
 	}
 	_ = raw.SetDeadline(time.Now().Add(transferTimeout))
 	if json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&req) == nil {
+		req.source = raw.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
 		_ = json.NewEncoder(conn).Encode(handle(req))
 	}
 }

@@ -16,4 +16,7 @@
 //
 // A process may be killed at any point. The directory "forming" has the stage, and the settings that "pharos init" was
 // given, with which the next process continues. A node removes it before it starts.
+//
+// The last command on a machine counts, even if it conflicts with the peers: they may be the ones with the mistake. A node
+// whose cluster was itself a mistake becomes blank again by replace.go.
 package formation

@@ -1,6 +1,7 @@
 package formation
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -41,6 +42,7 @@ func clean(dir string) error { return os.RemoveAll(formingDir(dir)) }
 // Request stores settings, so that "pharos serve" continues with them if the caller does not finish. withdraw restores
 // the state before, unless the cluster may exist already.
 func Request(dir string, s Settings) (withdraw func() error, err error) {
+	s.Run = rand.Text()
 	data, err := json.Marshal(s)
 	if err != nil {
 		return nil, err

@@ -303,3 +303,79 @@ func TestTheServiceTakesCorrectedSettings(t *testing.T) {
 	succeed(t, others...)
 	oneCluster(t, machines)
 }
+
+func TestAPeerNamesTheCauseThatAnotherMachineKnows(t *testing.T) {
+	names := func(t *testing.T, a *attempt, cause string) {
+		t.Helper()
+		a.sees(t, cause, func(p Progress) bool { return strings.Contains(p.Awaited(), cause) })
+	}
+	t.Run("its command has failed", func(t *testing.T) {
+		m, secret := newMachines(t)[0], filepath.Join(t.TempDir(), "secret")
+		if err := os.WriteFile(secret, m.Secret, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		first := m.start(t)
+		first.sees(t, "a round", anyRound)
+		Complain(t.Context(), Input{Peers: []string{List(m.Peers)}, SecretFile: secret}, errors.New("the document has 2 error(s)"))
+		names(t, first, "the document has 2 error(s)")
+	})
+	t.Run("it has another port", func(t *testing.T) {
+		machines := newMachines(t)
+		third := machines[2]
+		third.Address = netip.AddrPortFrom(third.Address.Addr(), 7444)
+		third.Peers = append(third.Peers[:2:2], third.Address)
+		third.start(t)
+		names(t, machines[0].start(t), "has the peers "+List(third.Peers))
+	})
+	t.Run("the founder cannot store the cluster on it", func(t *testing.T) {
+		machines := newMachines(t)
+		broken := machines[2].start(t)
+		broken.sees(t, "a round", anyRound)
+		if err := errors.Join(clean(machines[2].dir), os.WriteFile(formingDir(machines[2].dir), nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		machines[0].start(t)
+		names(t, machines[1].start(t), List(machines[2].Peers[2:])+" has not stored the new cluster")
+	})
+}
+
+func TestAWrongClockAndAnotherReleaseAreNamed(t *testing.T) {
+	m := newMachines(t)[0]
+	p := &peer{Settings: m.Settings, hello: hello{Name: "n1", Address: m.Address, Peers: m.Peers, Config: "a", Build: 1}}
+	same := hello{Name: "n2", Address: m.Peers[1], Peers: m.Peers, Config: "a"}
+	differing := same
+	differing.Config = "b"
+	for want, a := range map[string]answer{
+		"<nil>":           {From: same, Time: time.Now(), clockOffset: time.Hour},
+		"by 48 hours":     {From: same, Time: time.Now(), clockOffset: -48 * time.Hour},
+		"another release": {From: differing},
+	} {
+		if err := p.conflictOf(view{answer: a, address: same.Address}, nil); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestANameFromATemplateIsCorrectedOnEachMachine(t *testing.T) {
+	for _, last := range []int{0, 2} {
+		t.Run(fmt.Sprint("last is ", last), func(t *testing.T) {
+			machines := newMachines(t)
+			var attempts []*attempt
+			for _, m := range machines {
+				wrong := *m
+				wrong.Name = "lb"
+				attempts = append(attempts, wrong.start(t))
+			}
+			attempts[last].sees(t, "the namesakes", func(p Progress) bool { return len(p.Conflicts) == 2 })
+			for _, i := range []int{1, 2 - last, last} {
+				if i == last {
+					attempts[1].sees(t, "the doubt", func(p Progress) bool { return strings.Contains(p.Awaited(), "several peers") })
+				}
+				attempts[i].stop()
+				attempts[i] = machines[i].start(t)
+			}
+			succeed(t, attempts...)
+			oneCluster(t, machines)
+		})
+	}
+}

@@ -43,7 +43,11 @@ func (p *peer) found(ctx context.Context, peers []view) (*Obstacle, error) {
 			return nil, fmt.Errorf("create the certificate of %s: %w", v.address, err)
 		}
 		if _, err := p.ask(ctx, v, request{Prepare: &proposal{grant, state}}); err != nil {
-			return &Obstacle{v.address, fmt.Errorf("has not stored the new cluster: %w", rootCause(err))}, nil
+			err = fmt.Errorf("has not stored the new cluster: %w", rootCause(err))
+			if v.From.Build != p.hello.Build {
+				err = fmt.Errorf("runs another release of Pharos, and %w: %s", err, sameRelease)
+			}
+			return &Obstacle{v.address, err}, nil
 		}
 	}
 	if err := commit(p.dir); err != nil {

@@ -83,7 +83,7 @@ func (m *machine) start(t *testing.T) *attempt {
 	t.Cleanup(a.stop)
 	go func(s Settings) {
 		defer close(a.ended)
-		a.err = Form(ctx, m.dir, s, func(p Progress) error { a.progress <- p; return nil })
+		_, a.err = Form(ctx, m.dir, s, func(p Progress) error { a.progress <- p; return nil })
 	}(m.Settings)
 	return a
 }

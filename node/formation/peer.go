@@ -9,10 +9,12 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
 
+	"github.com/pharos-lb/pharos/cluster/compat"
 	"github.com/pharos-lb/pharos/cluster/security"
 	"github.com/pharos-lb/pharos/node/nodefile"
 	"github.com/pharos-lb/pharos/node/tasks"
@@ -32,13 +34,17 @@ type hello struct {
 	Peers   []netip.AddrPort `json:"peers"`
 	Config  string           `json:"config,omitempty"` // see Document.digest
 	CSR     []byte           `json:"csr"`
+	Build   uint64           `json:"build,omitempty"` // see compat.OwnBuild; release 0.3.0 sends none
 }
 
 type request struct {
 	From         hello     `json:"from"`
 	WantDocument bool      `json:"want_document,omitempty"`
 	Prepare      *proposal `json:"prepare,omitempty"`
-	Commit       string    `json:"commit,omitempty"` // the ID of the staged cluster
+	Commit       string    `json:"commit,omitempty"`  // the ID of the staged cluster
+	Failure      string    `json:"failure,omitempty"` // see Complain
+
+	source netip.Addr // of the connection
 }
 
 // proposal is what a peer needs to be a member.
@@ -48,9 +54,16 @@ type proposal struct {
 }
 
 type answer struct {
-	From     hello    `json:"from"`
-	Document Document `json:"document,omitzero"`
-	Error    string   `json:"error,omitempty"`
+	From        hello     `json:"from"`
+	Document    Document  `json:"document,omitzero"`
+	Error       string    `json:"error,omitempty"`
+	Time        time.Time `json:"time,omitzero"`
+	NameInDoubt bool      `json:"name_in_doubt,omitempty"` // see peer.nameInDoubt
+	// Obstacles and Callers are what the peer has found in its last round, and heard from others: see news.go.
+	Obstacles string `json:"obstacles,omitempty"`
+	Callers   string `json:"callers,omitempty"`
+
+	clockOffset time.Duration // Time minus this machine's time
 }
 
 var errRestarted = errors.New("it was restarted")
@@ -67,32 +80,38 @@ type peer struct {
 	hadPort   bool
 	announced *uplink.Bootstrap // belongs to the process with the control port
 
-	mu      sync.Mutex                // held while the directory changes
-	failure error                     // why this node could not follow the founder's last request
-	heard   map[netip.AddrPort]string // the CSR of each peer that has called, which is new after each restart
+	mu        sync.Mutex                // held while the directory changes
+	failure   error                     // why this node could not follow the founder's last request
+	heard     map[netip.AddrPort]string // the CSR of each peer that has called, which is new after each restart
+	names     []string                  // of the members, once this process has a stage
+	callers   map[netip.Addr]error      // see noteCaller
+	obstacles string                    // see answer.Obstacles
+	// nameInDoubt says that two other peers have had this node's name, as from a template. The node then waits for its own
+	// corrected command. Otherwise, the cluster would form with that name as soon as the others have theirs.
+	nameInDoubt bool
 }
 
 // Form returns when the node in dir is a member, and can start. It calls report after each round of questions to the
 // other peers, and gives up if that returns an error. Of several processes with the same settings, the one that has the
-// control port takes part, and the others watch.
-func Form(ctx context.Context, dir string, s Settings, report func(Progress) error) error {
+// control port takes part, and the others watch. members has the names in the new cluster, if this process has staged it.
+func Form(ctx context.Context, dir string, s Settings, report func(Progress) error) (members []string, err error) {
 	p, err := newPeer(dir, s)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	// Other commands see by this directory that the node waits for its peers.
 	if err := os.MkdirAll(formingDir(dir), 0o700); err != nil {
-		return err
+		return nil, err
 	}
 	// A process that only watched leaves the files to the one with the port: see Unfinished.
 	if err := p.run(ctx, report); err != nil || !p.hadPort {
-		return err
+		return nil, err
 	}
-	return clean(dir)
+	return p.names, clean(dir)
 }
 
 func newPeer(dir string, s Settings) (p *peer, err error) {
-	p = &peer{Settings: s, dir: dir, wake: make(chan struct{}, 1), heard: map[netip.AddrPort]string{}}
+	p = &peer{Settings: s, dir: dir, wake: make(chan struct{}, 1), heard: map[netip.AddrPort]string{}, callers: map[netip.Addr]error{}}
 	if p.key, err = newKey(s.Secret); err != nil {
 		return nil, err
 	}
@@ -102,7 +121,7 @@ func newPeer(dir string, s Settings) (p *peer, err error) {
 	if p.applicant, err = security.NewApplicant(); err != nil {
 		return nil, err
 	}
-	p.hello = hello{Name: s.Name, Address: s.Address, Peers: s.Peers, CSR: p.applicant.CSR}
+	p.hello = hello{Name: s.Name, Address: s.Address, Peers: s.Peers, CSR: p.applicant.CSR, Build: compat.OwnBuild()}
 	p.hello.Config, err = s.Document.digest()
 	return p, err
 }
@@ -168,13 +187,18 @@ func (p *peer) round(ctx context.Context) (Progress, error) {
 	if p.hadPort && forming(p.dir) && (committed || Committing(p.dir)) {
 		err = commit(p.dir)
 	}
+	doubt := p.nameInDoubt
 	p.mu.Unlock()
-	if err == nil && p.hadPort && p.Address == p.founder() && len(progress.Ready) == len(views) && Blank(p.dir) {
+	if err == nil && p.hadPort && p.Address == p.founder() && len(progress.Ready) == len(views) && !doubt && Blank(p.dir) {
 		var obstacle *Obstacle
 		if obstacle, err = p.found(ctx, views); obstacle != nil {
 			progress.Absent = append(progress.Absent, *obstacle)
 		}
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.obstacles = joined(slices.Concat(progress.Conflicts, progress.Absent))
+	progress.News = p.news(views, progress)
 	return progress, err
 }
 
@@ -210,11 +234,15 @@ func (p *peer) listen() (stop func(), err error) {
 func (p *peer) handle(req request) answer {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	a := answer{From: p.hello}
+	a := answer{
+		From: p.hello, Time: time.Now(), NameInDoubt: p.nameInDoubt,
+		Obstacles: p.obstacles, Callers: joined(p.callerObstacles()),
+	}
 	if !Blank(p.dir) {
 		a.Error = "it has just become a member"
 		return a
 	}
+	p.noteCaller(req)
 	if p.conflictWith(req.From) != nil {
 		return a // the caller finds the same conflict
 	}

@@ -7,13 +7,22 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 )
+
+// maxClockOffset is a little less than the day by which certificates are backdated.
+const maxClockOffset = 23 * time.Hour
+
+const sameRelease = "install the same release on all nodes"
 
 // Progress is what a node has learned about its peers in one round.
 type Progress struct {
 	Ready     []netip.AddrPort // they wait with the same settings
 	Absent    []Obstacle       // they do not answer
 	Conflicts []Obstacle       // their settings differ, or they belong to a cluster
+	News      []Obstacle       // causes that other machines know, or have
+	// PortTaken says that another program has this node's control port.
+	PortTaken bool
 	// Exists says that a peer is a member of a cluster that was formed without this node's present disk.
 	Exists bool
 }
@@ -35,7 +44,8 @@ func (p Progress) Conflict() error {
 	for _, c := range p.Conflicts {
 		if _, member := errors.AsType[*memberError](c.Err); member {
 			return fmt.Errorf("%s, and the secret only works for a new cluster: run \"pharos token create\" there, and its \"pharos join\" command here; "+
-				"if this machine was a member before, run \"pharos member remove NAME\" there first", c)
+				"if this machine was a member before, run \"pharos member remove NAME\" there first; "+
+				"if that cluster was a mistake, run this command there too", c)
 		}
 	}
 	return errors.New(joined(p.Conflicts))
@@ -48,8 +58,8 @@ func (p Progress) Awaited() string {
 		return "pharos join: " + p.Conflict().Error()
 	case len(p.Conflicts) > 0:
 		return "its peers: " + p.Conflict().Error()
-	case len(p.Absent) > 0:
-		return "its peers: " + joined(p.Absent)
+	case len(p.Absent)+len(p.News) > 0:
+		return "its peers: " + joined(slices.Concat(p.Absent, p.News))
 	}
 	return "its peers to create the cluster"
 }
@@ -70,6 +80,11 @@ func (p *peer) judge(views []view) (progress Progress, committed bool) {
 	if err := p.announced.Trouble(); err != nil {
 		progress.Absent = append(progress.Absent, Obstacle{p.Address, fmt.Errorf("(this node) cannot be reached: %w", err)})
 	}
+	namesakes := slices.DeleteFunc(slices.Clone(views), func(v view) bool { return v.address == p.Address || v.From.Name != p.Name })
+	p.nameInDoubt = p.nameInDoubt || p.hadPort && len(namesakes) >= 2
+	if p.nameInDoubt {
+		progress.Absent = append(progress.Absent, Obstacle{p.Address, doubtedName(p.Name)})
+	}
 	for i, v := range views {
 		member, isMember := errors.AsType[*memberError](v.err)
 		var conflict error
@@ -81,33 +96,43 @@ func (p *peer) judge(views []view) (progress Progress, committed bool) {
 		case isMember:
 			conflict, progress.Exists = v.err, true
 		case v.address == p.Address:
-			if v.err != nil && !errors.Is(v.err, errSecret) && !errors.Is(v.err, syscall.ECONNREFUSED) {
+			// The service closes the port for a moment when it takes over these settings.
+			closed := errors.Is(v.err, syscall.ECONNREFUSED) || errors.Is(v.err, syscall.ECONNRESET)
+			if v.err != nil && !errors.Is(v.err, errSecret) && !closed {
 				progress.Conflicts = append(progress.Conflicts, Obstacle{v.address, errors.New("is this node's control port, and another program uses it")})
+				progress.PortTaken = true
 			}
 			continue // otherwise, the service has the port, and is about to take over these settings
 		case errors.Is(v.err, errSecret):
 			conflict = errSecret
 		case v.err != nil:
-			progress.Absent = append(progress.Absent, Obstacle{v.address, absence(v.err)})
+			progress.Absent = append(progress.Absent, Obstacle{v.address, absence(v.address, v.err)})
 			continue
 		default:
 			conflict = p.conflictOf(v, views[:i])
 		}
-		if conflict != nil {
+		switch {
+		case conflict != nil:
 			progress.Conflicts = append(progress.Conflicts, Obstacle{v.address, conflict})
-		} else {
+		case v.NameInDoubt:
+			progress.Absent = append(progress.Absent, Obstacle{v.address, doubtedName(v.From.Name)})
+		default:
 			progress.Ready = append(progress.Ready, v.address)
 		}
 	}
 	return progress, committed
 }
 
+func doubtedName(name string) error {
+	return fmt.Errorf(`has the name %s, which several peers had: run "pharos init" there again, with the right name`, name)
+}
+
 // absence explains why a peer did not answer.
-func absence(err error) error {
+func absence(peer netip.AddrPort, err error) error {
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		return errors.New(`does not run "pharos init" or "pharos serve" yet`)
+		return fmt.Errorf(`does not run "pharos init" or "pharos serve" yet, or a firewall rejects TCP port %d`, peer.Port())
 	}
-	return fmt.Errorf("does not answer (%w)", rootCause(err))
+	return fmt.Errorf("does not answer (%w): check the address, and that no firewall blocks TCP port %d", rootCause(err), peer.Port())
 }
 
 // rootCause leaves out ports and temporary files, with which each round would log a new line.
@@ -125,6 +150,11 @@ func (p *peer) conflictOf(v view, before []view) error {
 	}
 	if err := p.conflictWith(v.From); err != nil {
 		return err
+	}
+	if !v.Time.IsZero() && v.clockOffset.Abs() > maxClockOffset {
+		return fmt.Errorf("has a clock that differs from that of %s by %.0f hours, so certificates would be invalid: "+
+			"synchronize the clocks by NTP",
+			List([]netip.AddrPort{p.Address}), v.clockOffset.Abs().Hours())
 	}
 	for _, other := range before {
 		if err := conflict(other.From, v.From); other.err == nil && p.conflictWith(other.From) == nil && err != nil {
@@ -144,8 +174,12 @@ func conflict(a, b hello) error {
 		return fmt.Errorf("has the peers %s, but %s has %s: give all nodes the same --peers", List(b.Peers), own, List(a.Peers))
 	case a.Name == b.Name && a.Address != b.Address:
 		return fmt.Errorf("has the name %s, and so has %s: give each node its own --name", b.Name, own)
-	case a.Config != b.Config && a.Config != "" && b.Config != "":
+	case a.Config == b.Config || a.Config == "" || b.Config == "":
+		return nil
+	case a.Build != b.Build:
+		return fmt.Errorf("runs another release of Pharos than %s, and their documents differ or seem to: %s, with the same document",
+			own, sameRelease)
+	default:
 		return fmt.Errorf("has another configuration than %s: give all nodes the same document, or give it to only one", own)
 	}
-	return nil
 }

@@ -11,8 +11,16 @@ import (
 	"github.com/pharos-lb/pharos/node/nodefile"
 )
 
-// errChanged ends an attempt whose settings are outdated.
-var errChanged = errors.New("the settings have changed")
+// ErrChanged ends an attempt whose settings are outdated.
+var ErrChanged = errors.New(`a later "pharos init" on this machine has replaced the settings of this one`)
+
+// Changed reports whether a later Request has replaced s.
+func Changed(dir string, s Settings) bool {
+	var now Settings
+	err := readJSON(requestFile(dir), &now)
+	now.Run = s.Run
+	return err == nil && !reflect.DeepEqual(now, s)
+}
 
 // Pending reports whether the node in dir has a cluster to form before it can start.
 func Pending(dir string, env Input) bool {
@@ -20,7 +28,7 @@ func Pending(dir string, env Input) bool {
 		return Unfinished(dir)
 	}
 	file, _ := nodefile.Load(dir)
-	return env.Forms() || file.SecretFile != "" || exists(requestFile(dir)) || Committing(dir)
+	return env.Forms() || file.SecretFile != "" || exists(requestFile(dir)) || Committing(dir) || Replacing(dir)
 }
 
 // stored returns the settings of the last "pharos init" or, without them, those of env and the node file.
@@ -37,14 +45,17 @@ func Continue(ctx context.Context, dir string, env Input, tell func(missing stri
 	if !Pending(dir, env) {
 		return "", nil
 	}
+	if Replacing(dir) {
+		return `the command that replaces this node: if it was interrupted, repeat it`, nil
+	}
 	if !forming(dir) {
 		return Finish(dir)
 	}
 	s, err := stored(dir, env)
 	if err == nil {
-		err = Form(ctx, dir, s, func(p Progress) error {
+		_, err = Form(ctx, dir, s, func(p Progress) error {
 			if now, _ := stored(dir, env); !reflect.DeepEqual(now, s) {
-				return errChanged
+				return ErrChanged
 			}
 			tell(p.Awaited())
 			return nil
@@ -54,7 +65,7 @@ func Continue(ctx context.Context, dir string, env Input, tell func(missing stri
 		return late.what, nil
 	}
 	// "pharos init" may withdraw its request, and "pharos join" may create the node, at any time.
-	if errors.Is(err, errChanged) || err != nil && ctx.Err() == nil && (!Pending(dir, env) || !forming(dir)) {
+	if errors.Is(err, ErrChanged) || err != nil && ctx.Err() == nil && (!Pending(dir, env) || !forming(dir)) {
 		return Continue(ctx, dir, env, tell)
 	}
 	return "", err

@@ -73,6 +73,8 @@ type Settings struct {
 	Peers         []netip.AddrPort `json:"peers"` // sorted, with Address
 	Secret        []byte           `json:"secret"`
 	Document      Document         `json:"document,omitzero"`
+	// Run is random for each run of "pharos init", so that the service starts again even with the same settings.
+	Run string `json:"run,omitempty"`
 }
 
 // missingError names something that a machine which is still starting may get later.
@@ -100,6 +102,20 @@ func (in Input) Read(dir string) (Settings, error) {
 		return Settings{}, fmt.Errorf("%s has the name %s, the address %s and the peers %s, which differ from those that were given: correct or remove that file",
 			filepath.Join(dir, nodefile.FileName), file.Name, file.Address, List(PeersOf(file)))
 	}
+	return in.withFiles(s)
+}
+
+// ReadAlone is Read for a node that replaces the one in its directory, so the node file does not count.
+func (in Input) ReadAlone() (Settings, error) {
+	s, err := in.node()
+	if err != nil {
+		return Settings{}, err
+	}
+	return in.withFiles(s)
+}
+
+// withFiles adds the secret and the document to s.
+func (in Input) withFiles(s Settings) (_ Settings, err error) {
 	if len(s.Peers) > 1 || in.SecretFile != "" {
 		if s.Secret, err = readSecret(in.SecretFile); err != nil {
 			return Settings{}, err

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/pharos-lb/pharos/cluster/atomicfile"
 	"github.com/pharos-lb/pharos/cluster/fsm"
@@ -49,8 +51,9 @@ func (p *peer) completeStage(snapshot []byte) error {
 	}
 	state, err := fsm.DecodeSnapshot(bytes.NewReader(snapshot))
 	if err != nil {
-		return fmt.Errorf("read the cluster's first state: %w: install the same release on all nodes", err)
+		return fmt.Errorf("it cannot read the cluster's first state (%s): %s", err.Error(), sameRelease) // rootCause must keep the remedy
 	}
+	p.names = slices.Sorted(maps.Keys(state.Members))
 	if err := nodefile.Write(stage, p.nodeFile()); err != nil {
 		return err
 	}

@@ -190,6 +190,23 @@ func Ask(ctx context.Context, dir string, request Request) (Answer, error) {
 	return reply, nil
 }
 
+// Pid returns the ID of the process that runs the node in dir. It is 0 if there is none in this PID namespace.
+func Pid(dir string) (pid int) {
+	_ = inDir(dir, func(path string) error {
+		conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: path, Net: "unix"})
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		peer, err := retired.PeerOf(conn)
+		if err == nil {
+			pid = int(peer.Pid)
+		}
+		return err
+	})
+	return pid
+}
+
 // Code identifies the reason why an upgrade has failed.
 type Code string
 

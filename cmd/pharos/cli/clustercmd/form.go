@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,18 +37,25 @@ type formView struct {
 	Warnings  []string `json:"warnings,omitempty"`
 }
 
-// form carries out "pharos init --peers".
-func form(o *cli.Options, cmd *cobra.Command, in formation.Input) error {
-	if member, err := setup.HasIdentity(o.Dir); err != nil {
+// form carries out "pharos init --peers". old is the node that the directory has, or nil. replace is the value of --replace.
+func form(o *cli.Options, cmd *cobra.Command, in formation.Input, old *occupant, replace string) error {
+	read := func(in formation.Input) (formation.Settings, error) { return in.Read(o.Dir) }
+	if old != nil {
+		if stays, err := keepMember(old, in, replace); stays || err != nil {
+			return err
+		}
+		read = formation.Input.ReadAlone
+	} else if err := blank(o.Dir); err != nil {
 		return err
-	} else if member {
-		return tellMember(o, cmd, in)
 	}
-	if !formation.Blank(o.Dir) && !formation.Committing(o.Dir) {
-		return fmt.Errorf("%s has the data of a node, but not its keys: restore them, or empty the directory and use \"pharos join\"", o.Dir)
+	s, warnings, err := formSettings(cmd, in, read)
+	if err == nil && old != nil {
+		if err = hasAddress(s.Address.String()); err == nil {
+			err = old.replace()
+		}
 	}
-	s, warnings, err := formSettings(o, cmd, in)
 	if err != nil {
+		formation.Complain(cmd.Context(), in, err)
 		return err
 	}
 	held := placeHeld(o.Dir)
@@ -59,11 +67,26 @@ func form(o *cli.Options, cmd *cobra.Command, in formation.Input) error {
 	defer cancel()
 	watch := formWatch{peers: len(s.Peers), started: time.Now(), log: cmd.ErrOrStderr()}
 	view := formView{Name: s.Name, Address: s.Address.String(), Changed: true, Warnings: warnings}
-	switch err := formation.Form(ctx, o.Dir, s, watch.report); {
-	case err != nil && ctx.Err() == nil:
+	members, err := formation.Form(ctx, o.Dir, s, func(p formation.Progress) error {
+		if formation.Changed(o.Dir, s) {
+			return formation.ErrChanged
+		}
+		return watch.report(p)
+	})
+	conflict := watch.last.Conflict()
+	switch ended := watch.gaveUp || ctx.Err() != nil; {
+	case errors.Is(err, formation.ErrChanged):
+		return err
+	case err != nil && ended && conflict != nil && !watch.last.PortTaken:
+		// The peers may be the ones with the mistake, so the settings stay.
+		return fmt.Errorf("%w. This machine keeps waiting with these settings: "+
+			"run the corrected command on each machine that has a mistake", conflict)
+	case err != nil && (!ended || conflict != nil):
+		if ended {
+			err = conflict
+		}
+		formation.Complain(cmd.Context(), in, err)
 		return errors.Join(err, withdraw())
-	case err != nil && watch.last.Conflict() != nil:
-		return errors.Join(watch.last.Conflict(), withdraw())
 	case err != nil:
 		view.Waiting = watch.last.Awaited()
 	default:
@@ -72,14 +95,28 @@ func form(o *cli.Options, cmd *cobra.Command, in formation.Input) error {
 		}
 		o.NoteEvent(cmd, "init", "cluster "+view.ClusterID)
 		view.Running = held && awaitStart(cmd.Context(), view.Address)
-		if view.Running && !awaitLeader(o, cmd, view.Address) {
-			view.Warnings = append(view.Warnings, "the cluster has no leader yet: start the other nodes")
-		}
+		view.Warnings = formedWarnings(o, cmd, s, members, view.Running)
 		if warning := views.QuorumWarningFor(len(s.Peers), len(s.Peers)); warning != "" {
 			view.Warnings = append(view.Warnings, warning)
 		}
 	}
 	return o.Show(cmd, view, func(w io.Writer) { view.tell(w, o.Dir, held) })
+}
+
+// blank returns an error if dir has parts of a node.
+func blank(dir string) error {
+	member, err := setup.HasIdentity(dir)
+	switch {
+	case err != nil:
+		return err
+	case member:
+		_, fileErr := nodefile.Load(dir)
+		_, identityErr := setup.ClusterID(dir)
+		return cmp.Or(fileErr, identityErr, errors.New("this machine has just become a member of a cluster: repeat the command"))
+	case !formation.Blank(dir) && !formation.Committing(dir):
+		return fmt.Errorf("%s has the data of a node, but not its keys: restore them, or empty the directory and use \"pharos join\"", dir)
+	}
+	return nil
 }
 
 func (v formView) tell(w io.Writer, dir string, held bool) {
@@ -99,12 +136,14 @@ func (v formView) tell(w io.Writer, dir string, held bool) {
 }
 
 // formSettings reads and checks everything that can be checked without the peers.
-func formSettings(o *cli.Options, cmd *cobra.Command, in formation.Input) (s formation.Settings, warnings []string, err error) {
+func formSettings(
+	cmd *cobra.Command, in formation.Input, read func(formation.Input) (formation.Settings, error),
+) (s formation.Settings, warnings []string, err error) {
 	piped := in.ConfigFile == "-"
 	if piped {
 		in.ConfigFile = ""
 	}
-	if s, err = in.Read(o.Dir); err == nil && piped {
+	if s, err = read(in); err == nil && piped {
 		s.Document.File, s.Document.Text, err = cli.ReadDocument(cmd, "-")
 	}
 	if err != nil || s.Document.Text == nil {
@@ -117,7 +156,7 @@ func formSettings(o *cli.Options, cmd *cobra.Command, in formation.Input) (s for
 	return s, advice.For(config), err
 }
 
-// formWatch reports the progress, and decides when a conflict is an error of this node. A node that was there first,
+// formWatch reports the progress, and decides when a conflict ends the command. A node that was there first,
 // or that others agree with, keeps waiting for the one with the mistake.
 type formWatch struct {
 	peers   int
@@ -125,12 +164,14 @@ type formWatch struct {
 	log     io.Writer
 	last    formation.Progress
 	settled bool // the grace is over
+	gaveUp  bool
 }
 
 func (w *formWatch) report(p formation.Progress) error {
 	graceEnds := !w.settled && time.Since(w.started) >= conflictGrace
 	w.settled = w.settled || graceEnds
 	if p.Exists || 2*len(p.Conflicts) > w.peers || graceEnds && len(p.Conflicts) > 0 && len(p.Ready) == 0 {
+		w.last, w.gaveUp = p, true
 		return p.Conflict()
 	}
 	if graceEnds || w.settled && p.Awaited() != w.last.Awaited() {
@@ -140,30 +181,33 @@ func (w *formWatch) report(p formation.Progress) error {
 	return nil
 }
 
-// tellMember answers a second run, which changes nothing.
-func tellMember(o *cli.Options, cmd *cobra.Command, in formation.Input) error {
-	file, err := nodefile.Load(o.Dir)
-	if err != nil {
-		return err
+// keepMember answers a command on a member, and changes nothing. It returns false and no error if the node is to be replaced.
+func keepMember(old *occupant, in formation.Input, replace string) (stays bool, err error) {
+	if replace == old.cluster {
+		return false, nil
 	}
-	view := formView{Name: file.Name, Address: file.Address}
-	if view.ClusterID, err = setup.ClusterID(o.Dir); err != nil {
-		return err
-	}
-	var peers []netip.AddrPort
+	o, cmd, known := old.o, old.cmd, formation.PeersOf(old.file)
+	differs := old.differs(in)
 	if len(in.Peers) > 0 {
-		if peers, err = formation.ParsePeers(in.Peers); err != nil {
-			return err
+		peers, err := formation.ParsePeers(in.Peers)
+		if err != nil {
+			return true, err
 		}
+		differs = differs || !slices.Equal(peers, known) && !slices.Equal(peers, presentMembers(o, cmd))
 	}
-	if known := formation.PeersOf(file); peers != nil && !slices.Equal(peers, known) && !slices.Equal(peers, presentMembers(o, cmd)) {
-		return fmt.Errorf("%s is already a member of cluster %s, with the peers %s: nothing was changed; add or replace nodes with \"pharos join\"",
-			file.Name, view.ClusterID, formation.List(known))
+	if differs && old.unused() {
+		return false, nil
+	}
+	if differs {
+		return true, fmt.Errorf("%s is already a member of cluster %s, with the peers %s: nothing was changed; "+
+			"add nodes with \"pharos join\"; %s",
+			old.file.Name, old.cluster, formation.List(known), old.hint())
 	}
 	if _, err := formation.Finish(o.Dir); err != nil {
-		return err
+		return true, err
 	}
-	return o.Show(cmd, view, func(w io.Writer) {
+	view := formView{ClusterID: old.cluster, Name: old.file.Name, Address: old.file.Address}
+	return true, o.Show(cmd, view, func(w io.Writer) {
 		fmt.Fprintf(w, "Node %s is already a member of cluster %s. Nothing was changed.\n", view.Name, view.ClusterID)
 		if in.ConfigFile != "" {
 			fmt.Fprintln(w, `To change its configuration, use "pharos apply".`)
@@ -182,18 +226,4 @@ func presentMembers(o *cli.Options, cmd *cobra.Command) (members []netip.AddrPor
 		return err
 	})
 	return members
-}
-
-// awaitLeader waits until a new cluster takes changes, so that the next command of a script can rely on it.
-func awaitLeader(o *cli.Options, cmd *cobra.Command, address string) bool {
-	return o.AskAt(cmd, address, 0, func(ctx context.Context, c *client.Client) error {
-		ctx, cancel := context.WithTimeout(ctx, startWait)
-		defer cancel()
-		for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-tick {
-			if status, _ := c.Status(ctx, &pharosv1.StatusRequest{}); status.GetLeader() != "" {
-				return nil
-			}
-		}
-		return ctx.Err()
-	}) == nil
 }

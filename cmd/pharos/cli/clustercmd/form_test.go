@@ -78,3 +78,43 @@ func TestOnlyThePeerWithTheMistakeGivesUp(t *testing.T) {
 		})
 	}
 }
+
+func TestTheCorrectedCommandReplacesOnlyAnUnusedCluster(t *testing.T) {
+	dir := t.TempDir()
+	run := func(stdin string, code int, says string, flags ...string) string {
+		t.Helper()
+		stdout, stderr, got := pharos(t, nodeFiles(), stdin, append([]string{"init", "--dir", dir}, flags...)...)
+		if got != code || !strings.Contains(stdout+stderr, says) {
+			t.Fatalf("%v: exit code %d: %s%s\nwant %d and %q", flags, got, stdout, stderr, code, says)
+		}
+		return stderr
+	}
+	const document = `{vips: [{name: web, addresses: [198.51.100.1]}],
+neighbors: [{name: tor, gateway: ipv4, asn: 65000, local_asn: 65010, nodes: [n1]}]}`
+	run("", 0, "Created cluster", "--name", "typo", "--address", "127.0.78.1")
+	run("", 1, "already has the files of a node", "--name", "typo", "--address", "127.0.78.1")
+	run("", 0, "The earlier node was replaced", "--name", "lb1", "--address", "127.0.78.1")
+	configured := []string{"--name", "lb1", "--address", "127.0.78.2", "--peers", "127.0.78.2", "-f", "-"}
+	run("vips: [{name: web}]", 1, "stdin:1:", configured...)
+	if file, err := nodefile.Load(dir); err != nil || file.Name != "lb1" {
+		t.Fatalf("after a bad document: %+v, %v", file, err)
+	}
+	run(document, 0, "will not be announced, because no member of the cluster (lb1)", configured...)
+
+	configured[1] = "n1"
+	_, command, _ := strings.Cut(run(document, 1, "nothing was changed", configured...), "discard it with: pharos init ")
+	run(document, 0, "is a member of the new cluster", strings.Fields(command)...)
+	run(document, 0, "Nothing was changed", strings.Fields(command)...)
+	if logs, _ := filepath.Glob(filepath.Join(dir, "replaced-*", "raft")); len(logs) != 3 {
+		t.Errorf("the logs of the three earlier clusters: %q", logs)
+	}
+
+	// A command is interrupted, and repeated.
+	if _, err := formation.BeginReplace(dir, "old"); err != nil {
+		t.Fatal(err)
+	}
+	if missing, err := formation.Continue(t.Context(), dir, formation.Input{}, nil); missing == "" || err != nil {
+		t.Errorf("the service would start the node: %v", err)
+	}
+	run(document, 0, "is a member of the new cluster", configured...)
+}

@@ -24,7 +24,14 @@ import (
 // nodeFlags holds the flags of init and join that describe the new node.
 type nodeFlags struct {
 	name, address string
+	replace       string // the ID of the cluster that this machine may give up
 	own           []string
+}
+
+// addReplace adds the flag of init and join that discards a node. It takes the ID, so that a repeated command spares the new cluster.
+func (f *nodeFlags) addReplace(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.replace, "replace", "",
+		"if this machine is a member of the cluster with this `ID`, stop its node and set its files aside")
 }
 
 func (f *nodeFlags) add(cmd *cobra.Command) {
@@ -86,8 +93,12 @@ and exits with 0, and "pharos serve" keeps waiting for them. Environment variabl
 the flags: PHAROS_PEERS, PHAROS_SECRET_FILE, PHAROS_CONFIG_FILE, PHAROS_NAME, PHAROS_ADDRESS
 and PHAROS_NODE_ADDRESS.
 
-Without --peers, this machine becomes the only node, and others can use "pharos join". If the
-directory has a node already, nothing changes; if a step fails, nothing is left behind.
+Without --peers, this machine becomes the only node, and others can use "pharos join". If a step
+fails, nothing is left behind.
+
+To correct a mistake, run the corrected command on each machine. It replaces the settings of a
+node that waits, and a cluster that has no configuration and no other member. Any other cluster
+is only given up with --replace and its ID.
 
 If the pharos service is already waiting, as it is after the package is installed, it
 starts the node automatically.`,
@@ -98,9 +109,13 @@ starts the node automatically.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			in.Name, in.Address, in.NodeAddresses = flags.name, flags.address, flags.own
 			in = in.Or(formation.Environment())
+			old, err := occupantOf(o, cmd, in.SecretFile, in.ConfigFile)
+			if err != nil {
+				return err
+			}
 			file, _ := nodefile.Load(o.Dir)
 			if len(in.Peers) > 0 || in.SecretFile != "" || file.SecretFile != "" {
-				return form(o, cmd, in)
+				return form(o, cmd, in, old, flags.replace)
 			}
 			if formation.Unfinished(o.Dir) && formation.Blank(o.Dir) {
 				return fmt.Errorf("this node waits for its peers, which may have a cluster already: nothing was changed; use \"pharos init --peers\" or \"pharos join\"; for a cluster of its own, first run \"rm -r %s\"", filepath.Join(o.Dir, nodefile.FormingDir))
@@ -111,7 +126,15 @@ starts the node automatically.`,
 			}
 			if in.ConfigFile != "" {
 				in.Name, in.Address, in.Peers = config.Name, config.Address, []string{config.Address}
-				return form(o, cmd, in)
+				return form(o, cmd, in, old, flags.replace)
+			}
+			if old != nil {
+				if flags.replace != old.cluster && (!old.differs(in) || !old.unused()) {
+					return fmt.Errorf("%w; %s", vacant(o.Dir), old.hint())
+				}
+				if err := old.replace(); err != nil {
+					return err
+				}
 			}
 			held := placeHeld(o.Dir)
 			founded, err := home.found(cmd.Context(), o.Dir, config, ttl)
@@ -133,6 +156,7 @@ starts the node automatically.`,
 		},
 	}
 	flags.add(cmd)
+	flags.addReplace(cmd)
 	cmd.Flags().StringSliceVar(&in.Peers, "peers", nil, "the addresses of all nodes, this one included: IP or IP:PORT, separated by commas")
 	cmd.Flags().StringVar(&in.SecretFile, "secret-file", "", "with --peers: a file with a secret of at least 16 bytes, the same on all nodes")
 	cmd.Flags().StringVarP(&in.ConfigFile, "file", "f", "", "the cluster's first configuration, or - for standard input")
@@ -176,8 +200,10 @@ func exists(path string) bool {
 	return !errors.Is(err, os.ErrNotExist)
 }
 
-// clockWarning is how much two clocks may differ before join prints a warning.
+// clockWarning is how much two clocks may differ before init or join prints a warning.
 const clockWarning = time.Minute
+
+const clockRemedy = "synchronize them by NTP, since tokens and certificates depend on the time"
 
 type joinView struct {
 	ClusterID   string            `json:"cluster_id"`
@@ -186,7 +212,8 @@ type joinView struct {
 	Members     map[string]string `json:"members"`
 	ClockOffset string            `json:"clock_offset"`
 	Warning     string            `json:"warning,omitempty"`
-	Running     bool              `json:"running,omitempty"` // a service that waited has started the node
+	Problems    []string          `json:"problems,omitempty"` // between the running node and the members, such as closed ports
+	Running     bool              `json:"running,omitempty"`  // a service that waited has started the node
 }
 
 func newJoinCommand(o *cli.Options, home nodeHome) *cobra.Command {
@@ -212,12 +239,18 @@ starts the node automatically.`,
 			if token == "" {
 				return cli.Usage(cmd, "--token is required: run \"pharos token create\" on a member to get one")
 			}
+			old, err := occupantOf(o, cmd, file)
+			if err != nil {
+				return err
+			}
 			config, err := flags.config(cmd, home, o.Dir)
 			if err != nil {
 				return err
 			}
-			if err := vacant(o.Dir); err != nil {
+			if err := vacant(o.Dir); err != nil && old == nil {
 				return err
+			} else if err != nil && flags.replace != old.cluster {
+				return fmt.Errorf("%w; %s", err, old.hint(args...))
 			}
 			if err := hasAddress(config.Address); err != nil {
 				return fmt.Errorf("%w: nothing was changed, and the token is still valid", err)
@@ -225,6 +258,11 @@ starts the node automatically.`,
 			neighbors, err := joinUplinks(cmd, o.Dir, file, config.Name)
 			if err != nil {
 				return err
+			}
+			if old != nil {
+				if err := old.replace(); err != nil {
+					return err
+				}
 			}
 			announced, err := reach(cmd.Context(), config, neighbors, cli.WithPort(args[0]))
 			if err != nil {
@@ -248,7 +286,8 @@ starts the node automatically.`,
 				return errors.Join(err, uplink.Save(o.Dir, nil), undo(o.Dir, fresh))
 			}
 			if joined.ClockOffset.Abs() > clockWarning {
-				fmt.Fprintf(cmd.ErrOrStderr(), "pharos: warning: this machine's clock and the member's clock differ by %s: synchronize them by NTP, since tokens and certificates depend on the time\n", cli.Duration(joined.ClockOffset.Abs()))
+				fmt.Fprintf(cmd.ErrOrStderr(), "pharos: warning: this machine's clock and the member's clock differ by %s: %s\n",
+					cli.Duration(joined.ClockOffset.Abs()), clockRemedy)
 			}
 			o.NoteEvent(cmd, "join", "cluster "+joined.ClusterID)
 			view := joinView{
@@ -257,14 +296,20 @@ starts the node automatically.`,
 				Members: joined.Members, ClockOffset: joined.ClockOffset.Round(time.Millisecond).String(),
 				Running: held && awaitStart(cmd.Context(), config.Address),
 			}
+			if view.Running {
+				_, view.Problems = meet(o, cmd, config.Name, config.Address)
+			}
 			return o.Show(cmd, view, func(w io.Writer) {
 				fmt.Fprintf(w, "Node %s has joined cluster %s.\n\n", view.Name, view.ClusterID)
 				tellStart(w, o.Dir, held, view.Running)
-				views.Warn(w, view.Warning)
+				for _, warning := range append(view.Problems, view.Warning) {
+					views.Warn(w, warning)
+				}
 			})
 		},
 	}
 	flags.add(cmd)
+	flags.addReplace(cmd)
 	cmd.Flags().StringVar(&token, "token", "", "the join token (required)")
 	cmd.Flags().StringVarP(&file, "file", "f", "", "a configuration with the neighbors to announce this node's address to, or - for standard input")
 	return cmd

@@ -108,7 +108,7 @@ node, even in a container.`,
 			if code := process.Wait(); code != 0 {
 				return exitCodeError(code)
 			}
-			return nil
+			return s.restartIfReplaced(*dir)
 		},
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait for \"pharos init\" or \"pharos join\" to create the node, and for its address to be assigned; recommended in containers (default under systemd)")
