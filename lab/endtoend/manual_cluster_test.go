@@ -195,13 +195,6 @@ func (r *reader) losesNodes() {
 	r.page = "install"
 	r.enter("b2", "pharos init", "10.0.22.2")
 	r.servesByHand("b2")
-
-	r.t.Setenv("PHAROS_DIR", filepath.Join(r.home, "readme"))
-	r.page = "README"
-	r.put("cluster.yaml", r.document("neighbors:"))
-	r.manual.values["10.0.1.2,10.0.2.2,10.0.3.2"] = "10.0.22.2"
-	r.enter("b2", "pharos init --peers", "is a member of the new cluster")
-	r.servesByHand("b2", "app2")
 }
 
 // servesByHand runs a node without a service, until its configuration has these texts.

@@ -21,6 +21,8 @@ type duty struct {
 
 // duties has the examples that are not for TestTheManualsCluster. The first row that fits counts.
 var duties = []duty{
+	{"TestTheReadme", "README", "vips:"},
+	{"TestTheReadme", "README", "pharos init --peers"},
 	{"TestTheManualsLabs", "README", ""},
 	{"TestTheManualsLabs", "README", "pharos lab "},
 	{"TestTheManualsLabs", "arp", ""},
