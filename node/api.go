@@ -220,7 +220,8 @@ func (n *Node) controlWarnings(hasLeader bool) (warnings []string) {
 		warnings = append(warnings, n.removedWarning())
 	}
 	if !removed && !hasLeader && n.store.Failure() == nil && !errors.Is(n.store.DiskFault(), store.ErrHung) {
-		warnings = append(warnings, "this node has no leader, so it cannot make or receive changes, but traffic is still served: a majority of the members must be up and reach each other")
+		warnings = append(warnings, "this node has no leader, so it cannot make or receive changes, but traffic is still served: "+
+			"a majority of the members must be up and reach each other on the control port, here TCP "+n.config.Address)
 	}
 	if refusal := n.refusal.Load(); refusal != nil && !hasLeader && !removed {
 		warnings = append(warnings, *refusal)
