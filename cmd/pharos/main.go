@@ -19,6 +19,7 @@ import (
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/drillcmd"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/importcmd"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/labcmd"
+	"github.com/pharos-lb/pharos/cmd/pharos/cli/privilegecmd"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/securitycmd"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/servercmd"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/statuscmd"
@@ -38,8 +39,9 @@ func main() {
 
 // newRoot builds the command tree.
 func newRoot() *cobra.Command {
-	return cli.NewRoot(version,
+	return privilegecmd.RespectOwner(cli.NewRoot(version,
 		clustercmd.Commands, configcmd.Commands, servercmd.Commands, statuscmd.Commands, trafficcmd.Commands,
 		securitycmd.Commands, contextcmd.Commands, importcmd.Commands, drillcmd.Commands, labcmd.Commands, doccmd.Commands,
-	)
+		privilegecmd.Commands,
+	))
 }

@@ -168,6 +168,11 @@ systemctl reenable pharos`
 	m.enter("install", "systemctl status pharos")
 }
 
+// checkScript is a health check that records its user and capabilities, and whether it can list the node's keys.
+const checkScript = `#!/bin/sh
+echo "by $(id -u) with $(sed -n 's/^CapPrm:.0*/0/p' /proc/self/status)$(ls /var/lib/pharos/security 2>/dev/null)" >/tmp/checked
+`
+
 // runsPrograms gives the node a program for health checks and a hook, both of which need what the service's
 // limits must leave them.
 func (m *machine) runsPrograms() {
@@ -177,7 +182,7 @@ func (m *machine) runsPrograms() {
 	if err == nil {
 		_, err = settings.WriteString("check_commands: /srv/packages/checks\nvip_hooks: {command: /srv/packages/hook}\n")
 		err = errors.Join(err, settings.Close(), os.Chmod(m.packages, 0o755), os.Mkdir(checks, 0o755),
-			os.WriteFile(filepath.Join(checks, "answers"), []byte("#!/bin/sh\necho \"by $(id -u)\" >/tmp/checked\n"), 0o755),
+			os.WriteFile(filepath.Join(checks, "answers"), []byte(checkScript), 0o755),
 			os.WriteFile(filepath.Join(m.packages, "hook"), []byte("#!/bin/sh\nset -e\nip route show >/dev/null\nsystemctl is-system-running >/dev/null || true\necho \"$3 by $(id -u)\" >/var/tmp/hooked\n"), 0o755))
 	}
 	if err != nil {
@@ -189,15 +194,18 @@ func (m *machine) runsPrograms() {
 // addresses, settings of the kernel, and programs that the administrator has allowed.
 func (m *machine) worksWithinItsLimits() {
 	m.t.Helper()
+	m.sh("install -m 660 -g www-data /dev/null /run/app.sock")
 	m.must("n1", "pharos", "apply", "--wait", "-f", m.clusterYAML("\n\npools:\n", `
   - {name: checked, vip: web, port: 8081, protocol: tcp, pool: checked, dataplane: kernel, forward: {mode: tunnel}}
 
 pools:
   - {name: checked, health_check: {command: [answers], interval: 500ms}, servers: [{name: b1, address: "10.0.21.2:8081"}]}
+  - {name: php, servers: [{name: fpm, address: "unix:/run/app.sock"}]}
 `))
+	m.awaitOutput("pharos status", "SupplementaryGroups=www-data")
 	m.awaitSteering(m.node)
 	m.awaitDataplane(m.node, "checked", "kernel (tunnel)")
-	for file, want := range map[string]string{"/tmp/checked": "by 65534\n", "/var/tmp/hooked": "MASTER by 0\n"} {
+	for file, want := range map[string]string{"/tmp/checked": "by 65534 with 0\n", "/var/tmp/hooked": "MASTER by 0\n"} {
 		m.await(want+" in "+file, func() error {
 			if r := m.run(m.inside("cat", file)...); r.stdout != want {
 				return fmt.Errorf("it has %q; %s", r.stdout, r.stderr)
@@ -339,6 +347,8 @@ func (m *machine) startsAfterInstallation() {
 	if err := json.NewDecoder(strings.NewReader(r.stdout)).Decode(&made); err != nil || r.code != 0 || made.Name != "lb7" || made.Address != hop2+":7443" || !made.Running {
 		m.t.Errorf("pharos init: exit code %d, %+v, %v\n%s%s", r.code, made, err, r.stdout, r.stderr)
 	}
+	m.runsAs("pharos")
+	m.runsCommandsOfRoot()
 	if r := m.dpkg("--purge", "pharos"); r.code != 0 {
 		m.t.Errorf("dpkg --purge: %s%s", r.stdout, r.stderr)
 	}

@@ -16,13 +16,14 @@ import (
 	"testing"
 )
 
-// TestSystemd installs the Debian package on a node, has systemd run it there, and breaks it: who holds a
-// fault must outlive the service, and start it again. Then it upgrades the package, removes it and purges it.
+// TestSystemd upgrades the Debian package of the previous release on a node that systemd runs, and breaks it: who holds a
+// fault must outlive the service, and start it again. Then the node leaves root, and its package is upgraded, removed and purged.
 func TestSystemd(t *testing.T) {
 	var binary, packages string
 	building(t, func() {
 		binary = build(t, false)
 		packages = makePackages(t, binary)
+		makeRootPackages(t, packages)
 	})
 	tight(t)
 	s := bringUpBy(t, binary, "systemd")
@@ -32,12 +33,14 @@ func TestSystemd(t *testing.T) {
 	n2 := s.boot("n2", packages)
 	n2.manual = openManual(t)
 	n2.runsPrograms()
-	n2.enter("install", "apt install ./")
-	n2.override("[Service]\nRestart=no\n")
+	n2.sh("chown -R root: /var/lib/pharos")
+	n2.install(deb(rootVersion))
 	subtest := func(name string, do func()) {
 		t.Run(name, func(t *testing.T) { s.t = t; do() })
 		s.t = t
 	}
+	subtest("an upgrade from root", func() { n2.upgradesFromRoot(a) })
+	n2.override("[Service]\nRestart=no\n")
 	subtest("the files of the package", n2.hasItsFiles)
 	subtest("the service for decap", n2.runsDecap)
 	for _, drill := range []string{"node-kill", "node-restart", "silent-loss", "node-freeze"} {
@@ -50,6 +53,18 @@ func TestSystemd(t *testing.T) {
 			s.t.Errorf("systemd takes process %s for the node still", before)
 		}
 	})
+	n2.override("")
+	for _, drill := range []string{"node-kill", "node-restart"} {
+		subtest(drill+", systemd starts it first", func() {
+			before := n2.show("NRestarts")
+			n2.breaks(a, drill, "--node", "n2")
+			if n2.show("NRestarts") == before {
+				s.t.Error("systemd did not start it")
+			}
+		})
+	}
+	subtest("leave-root", func() { n2.leavesRoot(a) })
+	subtest("the drop-in for root", n2.takesRootAgain)
 	subtest("systemctl reload", func() {
 		a.awaitReady()
 		before, load := n2.show("MainPID"), s.startLoad()
@@ -66,16 +81,6 @@ func TestSystemd(t *testing.T) {
 			s.t.Errorf("systemd takes process %s for the node still", before)
 		}
 	})
-	n2.override("")
-	for _, drill := range []string{"node-kill", "node-restart"} {
-		subtest(drill+", systemd starts it first", func() {
-			before := n2.show("NRestarts")
-			n2.breaks(a, drill, "--node", "n2")
-			if n2.show("NRestarts") == before {
-				s.t.Error("systemd did not start it")
-			}
-		})
-	}
 	subtest("it dies after an upgrade", func() { n2.diesAfterUpgrade(a) })
 	subtest("its address comes late", func() { n2.getsItsAddressLate(a, hop2, "10.0.2.1") })
 	subtest("the limits of the service", n2.worksWithinItsLimits)
@@ -84,6 +89,7 @@ func TestSystemd(t *testing.T) {
 	subtest("removal of the package", func() { n2.removesPackage(a) })
 	subtest("the first node after an installation", n2.startsAfterInstallation)
 	subtest("rpm", n2.worksWithRPM)
+	subtest("rpm, from root and back", n2.leavesRootByARestart)
 }
 
 // diesAfterUpgrade has the node die while the process before it still serves a connection.

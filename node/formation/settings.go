@@ -18,6 +18,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/yamldoc"
 	"github.com/pharos-lb/pharos/cluster/textfile"
 	"github.com/pharos-lb/pharos/node/nodefile"
+	"github.com/pharos-lb/pharos/node/privileges"
 )
 
 const (
@@ -87,6 +88,7 @@ func (e *missingError) Error() string { return e.err.Error() }
 
 // Read checks in, and reads its files. A node file in dir provides the settings that in lacks, and must not contradict it.
 func (in Input) Read(dir string) (Settings, error) {
+	given := in
 	file, err := nodefile.Load(dir)
 	hasFile := err == nil
 	if hasFile {
@@ -102,7 +104,7 @@ func (in Input) Read(dir string) (Settings, error) {
 		return Settings{}, fmt.Errorf("%s has the name %s, the address %s and the peers %s, which differ from those that were given: correct or remove that file",
 			filepath.Join(dir, nodefile.FileName), file.Name, file.Address, List(PeersOf(file)))
 	}
-	return in.withFiles(s)
+	return in.withFiles(s, given)
 }
 
 // ReadAlone is Read for a node that replaces the one in its directory, so the node file does not count.
@@ -111,19 +113,21 @@ func (in Input) ReadAlone() (Settings, error) {
 	if err != nil {
 		return Settings{}, err
 	}
-	return in.withFiles(s)
+	return in.withFiles(s, in)
 }
 
-// withFiles adds the secret and the document to s.
-func (in Input) withFiles(s Settings) (_ Settings, err error) {
+// withFiles adds the secret and the document to s. given has the files that the caller, and not the node file, has named.
+func (in Input) withFiles(s Settings, given Input) (_ Settings, err error) {
 	if len(s.Peers) > 1 || in.SecretFile != "" {
-		if s.Secret, err = readSecret(in.SecretFile); err != nil {
+		read := func() ([]byte, error) { return readSecret(in.SecretFile) }
+		if s.Secret, err = privileges.AsCallerIf(given.SecretFile != "", read); err != nil {
 			return Settings{}, err
 		}
 	}
 	if in.ConfigFile != "" {
 		s.Document.File = in.ConfigFile
-		s.Document.Text, err = readFile("the configuration", in.ConfigFile, yamldoc.MaxDocument)
+		read := func() ([]byte, error) { return readFile("the configuration", in.ConfigFile, yamldoc.MaxDocument) }
+		s.Document.Text, err = privileges.AsCallerIf(given.ConfigFile != "", read)
 	}
 	return s, err
 }

@@ -80,12 +80,12 @@ func Obstacles(self nodefile.Config, c config.Config) []string {
 	}
 	for _, file := range files {
 		if denied(file, unix.R_OK) {
-			all = append(all, fmt.Sprintf("the user %s may not read %s: give its group access to the file and the directories above", User, file))
+			all = append(all, fmt.Sprintf("the user %s may not read %s: open the file and its directories to its group", User, file))
 		}
 	}
 	if log := self.AccessLog; filepath.IsAbs(log) && !strings.HasPrefix(log, "/dev/") && !strings.HasPrefix(log, "/var/lib/pharos/") {
 		if denied(log, unix.W_OK) || denied(filepath.Dir(log), unix.W_OK) {
-			all = append(all, fmt.Sprintf("the user %s may not write or rotate the access log %s: give it the file and its directory", User, log))
+			all = append(all, fmt.Sprintf("the user %s may not write the access log %s: give it the file and its directory", User, log))
 		}
 	}
 	slices.Sort(all)

@@ -168,7 +168,8 @@ chmod 660 app.sock roots.sock; chmod 666 open.sock; chmod 600 certs/a.key deny c
 		Listeners:    []config.Listener{{DenyFiles: []string{dir + "/deny", dir + "/readable"}, Routes: routes}},
 		Kubernetes:   []config.Kubernetes{{Kubeconfig: dir + "/kubeconfig"}},
 	}
-	self := nodefile.Config{AccessLog: dir + "/logs/access.log", Drills: true, VIPHooks: &nodefile.VIPHooks{Command: "/bin/true", User: "root"}}
+	hook := &nodefile.VIPHooks{Command: "/bin/true", User: "root"}
+	self := nodefile.Config{AccessLog: dir + "/logs/access.log", Drills: true, VIPHooks: hook}
 	check := func(got []string, want ...string) {
 		t.Helper()
 		text := strings.Join(got, "\n")

@@ -25,6 +25,7 @@ import (
 	"github.com/pharos-lb/pharos/node/discovery"
 	"github.com/pharos-lb/pharos/node/holder"
 	"github.com/pharos-lb/pharos/node/nodefile"
+	"github.com/pharos-lb/pharos/node/privileges"
 	"github.com/pharos-lb/pharos/node/reconcile"
 	"github.com/pharos-lb/pharos/node/status/metrics"
 	"github.com/pharos-lb/pharos/node/status/otlp"
@@ -108,6 +109,7 @@ func (r *Reporter) statusWith(v *reconcile.View, traffic proxy.Status) *pharosv1
 		out.ApplyError = outdated.Error()
 	}
 	out.Warnings = append(out.Warnings, r.ControlWarnings(out.HasLeader)...)
+	out.Warnings = append(out.Warnings, privileges.Warnings(r.Self, r.Running())...)
 	if warning := credentials.CAWarning(r.Identity.AuthorityEnds(), time.Now()); warning != "" {
 		out.Warnings = append(out.Warnings, warning)
 	}

@@ -65,7 +65,7 @@ func TestServiceRunsOnlyWhatIsAllowed(t *testing.T) {
 	if err := os.Chmod(filepath.Join(filepath.Dir(socket), "hooks"), 0o666); err != nil {
 		t.Fatal(err)
 	}
-	if err := request(t.Context(), socket, allowed); err == nil || !strings.Contains(err.Error(), "can be changed by users other than root") {
+	if err := request(t.Context(), socket, allowed); err == nil || !strings.Contains(err.Error(), "by users other than root") {
 		t.Errorf("with a list that everybody can write: %v", err)
 	}
 }

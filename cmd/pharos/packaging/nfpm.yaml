@@ -19,6 +19,13 @@ contents:
   - {src: take-over, dst: /usr/lib/pharos/take-over, file_info: {mode: 0755}}
   - {src: pharos.service, dst: /usr/lib/systemd/system/pharos.service, file_info: {mode: 0644}}
   - {src: pharos-decap.service, dst: /usr/lib/systemd/system/pharos-decap.service, file_info: {mode: 0644}}
+  - {src: pharos-programs.socket, dst: /usr/lib/systemd/system/pharos-programs.socket, file_info: {mode: 0644}}
+  - {src: pharos-programs.service, dst: /usr/lib/systemd/system/pharos-programs.service, file_info: {mode: 0644}}
+  - {src: pharos-bpf.socket, dst: /usr/lib/systemd/system/pharos-bpf.socket, file_info: {mode: 0644}}
+  - {src: pharos-bpf@.service, dst: /usr/lib/systemd/system/pharos-bpf@.service, file_info: {mode: 0644}}
+  - {src: root.conf, dst: /usr/lib/pharos/root.conf, file_info: {mode: 0644}}
+  - {src: leave-root, dst: /usr/lib/pharos/leave-root, file_info: {mode: 0755}}
+  - {dst: /etc/pharos, type: dir, file_info: {mode: 0755}}
   - {src: needrestart.conf, dst: /etc/needrestart/conf.d/pharos.conf, type: "config|noreplace", packager: deb, file_info: {mode: 0644}}
   - {src: "man1/*.gz", dst: /usr/share/man/man1/, file_info: {mode: 0644}}
   - {src: pharos.bash, dst: /usr/share/bash-completion/completions/pharos, file_info: {mode: 0644}}

@@ -34,7 +34,7 @@ pack() {
 	local stage=$work/stage version=$4
 	rm -rf "$stage"
 	mkdir "$stage"
-	cp -r "$work"/texts/* "$work/$2"/* "$here"/{*.sh,take-over,*.service,needrestart.conf,nfpm.yaml} "$stage"
+	cp -r "$work"/texts/* "$work/$2"/* "$here"/{*.sh,take-over,leave-root,*.service,*.socket,*.conf,nfpm.yaml} "$stage"
 	cp "$top/node/status/metrics/grafana/pharos.json" "$stage/grafana.json"
 	cp "$top/node/status/metrics/prometheus/alerts.yml" "$stage/alerts.yml"
 	cp "$top/cluster/config/pharos.schema.json" "$stage"

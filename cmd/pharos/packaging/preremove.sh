@@ -4,7 +4,7 @@ set -e
 case "$1" in
 remove | 0)
 	# Without its file, a service that does not run is unknown, and could not be stopped.
-	for unit in pharos.service pharos-decap.service; do
+	for unit in pharos.service pharos-decap.service pharos-programs.socket pharos-bpf.socket; do
 		if [ -d /run/systemd/system ] && [ "$(systemctl show --value --property=ActiveState $unit)" != inactive ]; then
 			systemctl stop $unit
 		fi

@@ -34,6 +34,7 @@ esac
 `)
 	r.write("bin/deb-systemd-invoke", "#!/bin/sh\necho \"$*\" >>\"$ROOT/did\"\n")
 	r.write("bin/deb-systemd-helper", "#!/bin/sh\n")
+	r.write("bin/getent", "#!/bin/sh\n") // The user exists.
 	r.is("active", "")
 	script, err := os.ReadFile("take-over")
 	if err != nil {
@@ -156,7 +157,8 @@ func TestRemoval(t *testing.T) {
 	r := newRoot(t)
 	r.must("preremove.sh", "remove")
 	r.must("postinstall.sh", "abort-remove") // another package may have stopped dpkg
-	if did := r.read("did"); did != "stop pharos.service\nstop pharos-decap.service\nstart pharos.service pharos-decap.service\n" {
+	const stops = "stop pharos.service\nstop pharos-decap.service\nstop pharos-programs.socket\nstop pharos-bpf.socket\n"
+	if did := r.read("did"); did != stops+"start pharos.service pharos-decap.service\n" {
 		t.Errorf("it did\n%s", did)
 	}
 	r.is("inactive", "")

@@ -221,6 +221,9 @@ func socketIn(dir string) (path string, open *os.File, err error) {
 func holder(order string) (*exec.Cmd, error) {
 	args := []string{"drill", "hold", order}
 	if unit := unitOf(readFile("/proc/self/cgroup")); unit != "" {
+		if os.Geteuid() != 0 {
+			return nil, fmt.Errorf(`%s must run as root to hold a fault beyond its own end: see "pharos docs install"`, unit)
+		}
 		// systemd ends all processes of a service together with it.
 		binary, err := os.Executable()
 		if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli/views"
 	"github.com/pharos-lb/pharos/node/nodefile"
+	"github.com/pharos-lb/pharos/node/privileges"
 )
 
 // operatorView is a new certificate for an operator.
@@ -70,8 +71,12 @@ Put the file into the --dir of the machine where they work, under the name
 				fmt.Fprintln(cmd.ErrOrStderr(), `warning: without --role, this makes an admin; add --role, which is required after "pharos ca rotate"`)
 			}
 			ttl := time.Duration(life)
-			contents, err := setup.NewOperator(o.Dir, args[0], role, ttl)
+			undo, err := privileges.ActAsOwner(o.Dir) // The certificate is recorded there.
 			if err != nil {
+				return err
+			}
+			contents, err := setup.NewOperator(o.Dir, args[0], role, ttl)
+			if err := errors.Join(err, undo()); err != nil {
 				return err
 			}
 			shareOperator(o, cmd)
