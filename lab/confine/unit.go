@@ -81,6 +81,8 @@ func (u *Unit) set(key, value string) (err error) {
 		u.noNewPrivileges, err = parseBool(value)
 	case "Environment":
 		err = u.addEnvironment(value)
+	case "UnsetEnvironment":
+		u.services = slices.DeleteFunc(u.services, func(s Service) bool { return slices.Contains(strings.Fields(value), s.variable) })
 	case "UMask":
 		_, err = fmt.Sscanf(value, "%o", &u.umask)
 	case "StateDirectoryMode":

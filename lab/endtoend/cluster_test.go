@@ -300,6 +300,9 @@ func unreadOutput(t *testing.T, s *testbed) {
 	if _, err := full.Write(make([]byte, size)); err != nil {
 		t.Fatal(err)
 	}
+	if err := os.Chown(s.lab.NodeDir("n3"), 0, 0); err != nil { // So the next start gives the unit's user all that root has written.
+		t.Fatal(err)
+	}
 	process := s.lab.Command(t.Context(), "n3", "pharos", "serve")
 	process.Stderr = full
 	if err := process.Start(); err != nil {

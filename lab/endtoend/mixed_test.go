@@ -243,8 +243,8 @@ func (s rolling) install(binary string) {
 	}
 	if binary != s.binary {
 		s.usePreviousUnit()
-	} else if err := os.RemoveAll(s.lab.UnitFile()); err != nil {
-		s.t.Fatal(err)
+	} else {
+		s.usePackagedUnit()
 	}
 }
 

@@ -95,18 +95,6 @@ func repository(t *testing.T) string {
 	return filepath.Dir(strings.TrimSpace(string(mod)))
 }
 
-// usePreviousUnit lets nodes start under the systemd unit of the previous release.
-func (s *testbed) usePreviousUnit() {
-	s.t.Helper()
-	unit := s.run("git", "show", previousRelease+":cmd/pharos/packaging/pharos.service")
-	if unit.code != 0 {
-		s.t.Fatalf("take the previous release's unit from the git history: %s", unit.stderr)
-	}
-	if err := os.WriteFile(s.lab.UnitFile(), []byte(unit.stdout), 0o644); err != nil {
-		s.t.Fatal(err)
-	}
-}
-
 // bringUpOf is bringUp with nodes of the previous release, under its unit. Its binary is also the pharos in the
 // machines' PATH.
 func bringUpOf(t *testing.T, name, topology, binary string) *testbed {

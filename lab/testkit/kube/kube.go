@@ -263,7 +263,8 @@ func (c Cluster) Admit(ctx context.Context, page string) (string, error) {
 			if err := c.Grant(ctx, manifest, file); err != nil {
 				return "", err
 			}
-			return file, os.Chown(file, confine.UID, confine.UID)
+			// The group is for a node that runs as root, which lacks CAP_DAC_OVERRIDE.
+			return file, errors.Join(os.Chown(file, confine.UID, 0), os.Chmod(file, 0o640))
 		}
 	}
 	return "", errors.New("the manual has no manifest with a ClusterRoleBinding")
