@@ -1,14 +1,13 @@
 package confine
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Service stands in for one of the package's other units, which do for a node what needs more privileges. The caller
@@ -56,6 +55,9 @@ func (u *Unit) Command(s Service, files Files) (argv []string, extra []*os.File,
 	if err := own(files.Sockets, u.uid()); err != nil {
 		return nil, nil, err
 	}
+	if err := os.RemoveAll(s.socket(files)); err != nil {
+		return nil, nil, err
+	}
 	if !s.activated {
 		return []string{files.Program, s.Name, "--listen", s.socket(files)}, nil, nil
 	}
@@ -66,10 +68,17 @@ func (u *Unit) Command(s Service, files Files) (argv []string, extra []*os.File,
 	return []string{"sh", "-c", `LISTEN_FDS=1 LISTEN_PID=$$ exec "$@"`, "sh", files.Program, s.Name}, []*os.File{socket}, nil
 }
 
-func listen(path string, uid int) (*os.File, error) {
-	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
+// await waits until the service has created its socket.
+func (s Service) await(files Files) error {
+	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(5 * time.Millisecond) {
+		_, err := os.Stat(s.socket(files))
+		if err == nil || time.Now().After(deadline) {
+			return err
+		}
 	}
+}
+
+func listen(path string, uid int) (*os.File, error) {
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: path})
 	if err != nil {
 		return nil, err

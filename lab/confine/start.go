@@ -26,6 +26,9 @@ func (u *Unit) Start(cmd *exec.Cmd, files Files) error {
 		return err
 	}
 	for _, s := range u.services {
+		if err := s.await(files); err != nil {
+			return fmt.Errorf("pharos %s has not started: %w", s.Name, err)
+		}
 		cmd.Env = append(cmd.Env, s.variable+"="+s.socket(files))
 	}
 	network, err := os.Open("/proc/thread-self/ns/net")

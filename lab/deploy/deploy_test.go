@@ -53,7 +53,9 @@ func standIn(command string, args []string) error {
 	}
 	member := func() error { return os.WriteFile(filepath.Join(dir, nodeFile), []byte(flag("--name")), 0o600) }
 	switch command {
-	case "lab", "load-bpf", "run-programs":
+	case "load-bpf":
+		return errors.Join(os.WriteFile(flag("--listen"), nil, 0o600), wait())
+	case "lab", "run-programs":
 		return wait()
 	case "init":
 		return errors.Join(member(), newToken())

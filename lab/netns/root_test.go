@@ -36,6 +36,9 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
+	if len(os.Args) == 4 && os.Args[1] == "load-bpf" {
+		_ = os.WriteFile(os.Args[3], nil, 0o600) // The node starts only if this socket exists.
+	}
 	if len(os.Args) > 1 && (os.Args[1] == "lab" || os.Args[1] == "serve" || confine.IsService(os.Args[1])) {
 		fmt.Println("PHAROS_DIR is", os.Getenv("PHAROS_DIR"))
 		ended := make(chan os.Signal, 1)
