@@ -53,7 +53,7 @@ test-drills: deps-lab deps-test $(GO_TEST_DEPS) build ## each drill alone, and t
 	@$(TEST) drills
 test-under-load: ## all tests RUNS=10 times, while other work takes the CPUs for BUSY=10 percent of the time
 	@lab/presubmit/underload.sh '$(or $(RUNS),10)' '$(or $(BUSY),10)' '$(MAKE) --no-print-directory test'
-test-kernels: deps-kernels deps-go ## the packet tests on the kernels of Debian 12, in virtual machines without KVM
+test-kernels: deps-kernels deps-go build ## the packet tests on Debian 12's kernels, and the service on the newest, without KVM
 	@GOPROXY=off lab/kernels/test.sh bin/kernels
 test-package-systems: deps-lab deps-test $(GO_TEST_DEPS) bin/nfpm build bin/debian-bookworm bin/debian-trixie ## the package on Debian 12 and 13, built twice
 	@$(TEST) packages

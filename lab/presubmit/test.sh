@@ -106,7 +106,7 @@ background)
 	PHAROS_PEERS=$bin/peers without_race "imports compared with the newest HAProxy and nginx" -run "$(pattern '(peers|newest)')" $(having '(peers|newest)') || failed=1
 	untimed || failed=1
 	without_race "other tests without the race detector" -run "$(pattern '(norace|allocs)')" $(having '(norace|allocs)' | without $(packages norace)) || failed=1
-	(($# == 0)) || make --no-print-directory --keep-going --old-file=deps-{go,kernels} "$@" || failed=1
+	(($# == 0)) || make --no-print-directory --keep-going --old-file={build,deps-go,deps-kernels} "$@" || failed=1
 	exit $failed
 	;;
 unit)
