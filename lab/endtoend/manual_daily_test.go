@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path/filepath"
 	"strings"
+	"syscall"
 )
 
 // These chapters of TestTheManualsCluster work with the document of install.md.
@@ -164,10 +165,9 @@ func (r *reader) secures() {
 func (r *reader) drillsTheCluster() {
 	r.enter("client", "pharos drill list", "node-kill")
 	r.enter("client", "pharos drill describe", "SIGKILL")
-	for _, n := range []string{"n1", "n2", "n3"} {
-		r.does(n, `echo "drills: true" >>"$PHAROS_DIR/pharos.yaml"`)
-		r.enter(n, "pharos upgrade")
-	}
+	r.useRootDropIn()
+	r.restartsAfter(`echo "drills: true" >>"$PHAROS_DIR/pharos.yaml"`)
+	r.enter("n1", "pharos upgrade")
 	r.leader("n1")
 	r.enter("n1", "pharos operator create ann")
 	r.does("client", "mkdir ann; mv ann.pem ann/operator.pem")
@@ -201,6 +201,19 @@ func (r *reader) drillsTheCluster() {
 	r.enter("client", "pharos drill history", "node-kill")
 	r.enter("client", "pharos drill show last~1", "PASSED")
 	a.awaitReady()
+	r.usePackagedUnit()
+	r.restartsAfter(`sed -i '/^drills: true/d' "$PHAROS_DIR/pharos.yaml"`)
+}
+
+// restartsAfter runs a line on each node, and restarts it.
+func (r *reader) restartsAfter(line string) {
+	r.t.Helper()
+	for _, n := range []string{"n1", "n2", "n3"} {
+		r.does(n, line)
+		r.stops(n, syscall.SIGTERM)
+		r.starts(n)
+		r.leader(n)
+	}
 }
 
 // writesTheNodeFile gives n1 a file that has all examples of the page.
@@ -211,7 +224,9 @@ func (r *reader) writesTheNodeFile() {
 	r.put("/etc/pharos/server-hook", "#!/bin/sh\necho \"$4 by $(id -un)\" >>/var/log/hooked\n")
 	r.put("/etc/pharos/vip-hook", "#!/bin/sh\necho \"$2 $3 by $(id -un)\" >>/var/log/hooked\n")
 	r.does("n1", `for user in keepalived_script pharos-dns; do id $user || useradd --system --no-log-init $user; done
-mkdir /var/log/pharos
+install -d --mode 1777 /var/log/pharos
+printf '%s\n' 'keepalived_script /etc/pharos/server-hook' 'keepalived_script /etc/pharos/vip-hook' >/etc/pharos/hooks
+echo pharos-dns /etc/pharos/acme-dns >>/etc/pharos/hooks
 install --mode 666 /dev/null /var/log/hooked
 cp `+certificateFile+` /etc/pharos/logs-ca.pem; cp `+certificateFile+` /etc/pharos/logs.pem; cp `+keyFile+` /etc/pharos/logs.key
 cp "$PHAROS_DIR/pharos.yaml" before.yaml`)
