@@ -222,6 +222,12 @@ func TestStartAndKillANode(t *testing.T) {
 	}); err != nil {
 		t.Error(err)
 	}
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	for _, want := range []string{fmt.Sprint("Uid:\t", confine.UID), "NoNewPrivs:\t1", "Seccomp:\t2"} {
+		if !strings.Contains(string(status), want) {
+			t.Errorf("the node does not run under the unit: its status lacks %q (%v)", want, err)
+		}
+	}
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
