@@ -9,7 +9,9 @@ systemd-analyze syscall-filter --no-pager 2>/dev/null | awk '
 		return all
 	}
 	FILENAME ~ /amd64.go$/ && $1 ~ /^SYS_/ { name = tolower(substr($1, 5)); names[name]; amd64[name] = $3 }
-	FILENAME ~ /arm64.go$/ && $1 ~ /^SYS_/ { name = tolower(substr($1, 5)); sub(/^fstatat$/, "newfstatat", name); names[name]; arm64[name] = $3 }
+	FILENAME ~ /arm64.go$/ && $1 ~ /^SYS_/ {
+		name = tolower(substr($1, 5)); sub(/^fstatat$/, "newfstatat", name); names[name]; arm64[name] = $3
+	}
 	FILENAME ~ /\.go$/ { next }
 	/^@/ { group = $1 }
 	/^#/ { group = "" }

@@ -43,8 +43,8 @@ boot() {
 	rm -r "$root"
 	# QEMU translates a program again for each address at which it is loaded, so the addresses are not random. It copies single
 	# bytes for "rep movsb", which programs use if the processor has ERMS or FSRM. LA57 adds a fifth level of page tables.
-	timeout 20m qemu-system-x86_64 -accel tcg,thread=single -m 1500 "${@:3}" -cpu max,-cx16,-erms,-fsrm,-la57 -nographic -no-reboot -net none \
-		-kernel "$(find "$dir/$1" -type f -name 'vmlinuz*')" -initrd "$dir/$1.initrd" \
+	timeout 20m qemu-system-x86_64 -accel tcg,thread=single -m 1500 "${@:3}" -cpu max,-cx16,-erms,-fsrm,-la57 \
+		-nographic -no-reboot -net none -kernel "$(find "$dir/$1" -type f -name 'vmlinuz*')" -initrd "$dir/$1.initrd" \
 		-append "console=ttyS0 quiet no_timer_check norandmaps panic=-1 rdinit=/init" </dev/null >"$dir/$1.log" 2>&1 || true
 	tr -d '\r' <"$dir/$1.log" | sed -n "s/^kernel: /$1: /p"
 	grep -q '^kernel: all tests have passed' "$dir/$1.log" || { grep -vE '^ *(=== |--- PASS)' "$dir/$1.log" | tail -n 100; return 1; }
