@@ -117,6 +117,7 @@ func (s *testbed) upgradesThatFail(t *testing.T) {
 		}
 		return out
 	}
+	s.awaitSteering("n1")
 	before := status()
 	for _, tt := range []struct {
 		name, binary string
@@ -128,6 +129,10 @@ func (s *testbed) upgradesThatFail(t *testing.T) {
 		{"one that ends at once", script("ends", "exit 3"), patience.String(), []string{"runs as before", "exit status 3"}},
 		{"one that crashes", script("crashes", "kill -SEGV $$"), patience.String(), []string{"runs as before", "signal: segmentation fault"}},
 		{"one that hangs", script("hangs", "exec sleep 600"), "300ms", []string{"runs as before", "was not ready within 300ms"}},
+		{
+			"one without an eBPF loader", script("unloaded", `PHAROS_BPF_LOADER=/missing exec /proc/$PPID/exe "$@"`), patience.String(),
+			[]string{"runs as before", "could not keep steering", "pharos-bpf.socket"},
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s.t = t
