@@ -81,6 +81,7 @@ func TestSystemd(t *testing.T) {
 			s.t.Errorf("systemd takes process %s for the node still", before)
 		}
 	})
+	subtest("it drains when it is stopped after an upgrade", func() { n2.stopsAfterUpgrade(a) })
 	subtest("it dies after an upgrade", func() { n2.diesAfterUpgrade(a) })
 	subtest("its address comes late", func() { n2.getsItsAddressLate(a, hop2, "10.0.2.1") })
 	subtest("the limits of the service", n2.worksWithinItsLimits)
@@ -90,6 +91,27 @@ func TestSystemd(t *testing.T) {
 	subtest("the first node after an installation", n2.startsAfterInstallation)
 	subtest("rpm", n2.worksWithRPM)
 	subtest("rpm, from root and back", n2.leavesRootByARestart)
+}
+
+// stopsAfterUpgrade stops the service when its only process is one that systemd has not started.
+func (m *machine) stopsAfterUpgrade(a ann) {
+	m.t.Helper()
+	a.awaitReady()
+	before := m.show("MainPID")
+	m.systemctl("reload", "pharos")
+	m.await("the end of the old process", func() error {
+		if m.run(m.inside("kill", "-0", before)...).code == 0 {
+			return fmt.Errorf("process %s runs", before)
+		}
+		return nil
+	})
+	m.systemctl("stop", "pharos")
+	result, filters := m.show("Result"), m.must(m.node, "tc", "filter", "show", "dev", "eth1", "ingress")
+	if result != "success" || strings.Contains(filters, "pharos") {
+		m.t.Errorf("the service has ended with the result %q, and has left these filters: %s", result, filters)
+	}
+	m.systemctl("start", "pharos")
+	a.awaitReady()
 }
 
 // diesAfterUpgrade has the node die while the process before it still serves a connection.
