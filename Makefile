@@ -98,7 +98,7 @@ deps-%:
 bin/gotestsum: Makefile
 	$(PLAIN) GOBIN=$(CURDIR)/bin $(GO) install gotest.tools/gotestsum@v1.13.0
 bin/nfpm: Makefile
-	$(PLAIN) GOBIN=$(CURDIR)/bin $(GO) install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2
+	$(PLAIN) GOBIN=$(CURDIR)/bin $(GO) install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
 bin/tofu:
 	@lab/deps.sh tofu
 bin/kubernetes:
