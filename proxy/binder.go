@@ -11,6 +11,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/frontend"
 	"github.com/pharos-lb/pharos/proxy/limit/sources"
 	"github.com/pharos-lb/pharos/proxy/listener"
+	"github.com/pharos-lb/pharos/proxy/listener/share"
 	"github.com/pharos-lb/pharos/proxy/observe/tally"
 	"github.com/pharos-lb/pharos/proxy/tls"
 )
@@ -72,6 +73,7 @@ type binder struct {
 	dispatcher dispatcher
 	clients    *tally.Clients  // for new listeners
 	denied     *sources.Denied // for new listeners
+	ports      *share.Ports
 	// inherited has the listening sockets of the previous process that Apply has not used yet.
 	inherited map[bindKey]*listener.Socket
 }
@@ -105,6 +107,7 @@ func (bd *binder) prepareOnce(config Config, old *state) (map[bindKey]*binding, 
 		for _, s := range bound {
 			_ = s.Close()
 		}
+		bd.release(old.bindings)
 		return &BindError{Listener: l.Name, Address: failed.address, UDP: failed.udp, Err: err}
 	}
 	before := make(map[string]*Listener, len(old.config.Listeners))
@@ -153,26 +156,41 @@ func (bd *binder) prepareOnce(config Config, old *state) (map[bindKey]*binding, 
 // flows of a removed UDP listener still use a socket at the address, bind uses that
 // socket.
 func (bd *binder) bind(key bindKey) (*listener.Socket, error) {
-	address := key.address
 	if s := bd.inherited[key]; s != nil {
 		fd, err := s.Dup() // the original stays until Apply has succeeded
 		if err != nil {
 			return nil, err
 		}
-		return adoptSocket(transportOf(key.udp), address, fd)
+		return bd.adopt(transportOf(key.udp, s), key.address, fd)
 	}
-	if !key.udp {
-		return listener.Bind(address)
-	}
-	if address.Port() != 0 {
-		if fd, ok := bd.dispatcher.forwarders.udp.Dup(address); ok {
-			return listener.AdoptUDP(address, fd)
+	if key.udp && key.address.Port() != 0 {
+		fd, ok := bd.dispatcher.forwarders.udp.Dup(key.address)
+		if !ok {
+			fd, ok = bd.dispatcher.forwarders.quic.Dup(key.address)
 		}
-		if fd, ok := bd.dispatcher.forwarders.quic.Dup(address); ok {
-			return listener.AdoptUDP(address, fd)
+		if ok {
+			return bd.adopt(TransportSharedUDP, key.address, fd) // This also fits a socket that is bound to the port itself.
 		}
 	}
-	return listener.BindUDP(address)
+	return bd.ports.Bind(share.Address{UDP: key.udp, AddrPort: key.address})
+}
+
+// adopt makes a socket of a descriptor, which it owns, and directs the clients of a shared port to it.
+func (bd *binder) adopt(t Transport, address netip.AddrPort, fd int) (*listener.Socket, error) {
+	s, err := adoptSocket(t, address, fd)
+	if err != nil || s.StandInPort() == 0 {
+		return s, err
+	}
+	if err := bd.ports.Adopt(share.Address{UDP: t.udp(), AddrPort: address}, s); err != nil {
+		_ = s.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+// release gives back the shared ports that these bindings do not have.
+func (bd *binder) release(keep map[bindKey]*binding) {
+	bd.ports.Release(func(a share.Address) bool { return keep[bindKey{udp: a.UDP, address: a.AddrPort}] != nil })
 }
 
 // switchOver starts the new bindings, and closes those that are gone.
@@ -201,6 +219,7 @@ func (bd *binder) switchOver(old, next map[bindKey]*binding) {
 			bd.closeBinding(b)
 		}
 	}
+	bd.release(next)
 }
 
 // closeBinding stops listening on an address. Connections that the kernel has
@@ -225,7 +244,7 @@ func (bd *binder) inherit(sockets []ListeningSocket) error {
 	adopted := make(map[bindKey]*listener.Socket, len(sockets))
 	var errs []error
 	for _, s := range sockets {
-		if s.Transport != TransportTCP && s.Transport != TransportUDP {
+		if s.Transport != TransportTCP && s.Transport != TransportUDP && !s.Transport.shared() {
 			// A newer version may pass further kinds of sockets. This version does not
 			// need them.
 			_ = s.Close()
@@ -236,7 +255,7 @@ func (bd *binder) inherit(sockets []ListeningSocket) error {
 			errs = append(errs, err)
 			continue
 		}
-		key := bindKey{udp: s.Transport == TransportUDP, address: s.Address}
+		key := bindKey{udp: s.Transport.udp(), address: s.Address}
 		if twice := adopted[key]; twice != nil {
 			_ = twice.Close()
 		}

@@ -31,10 +31,21 @@ type Transport string
 const (
 	TransportTCP Transport = "tcp" // a listening socket
 	TransportUDP Transport = "udp"
+	// These sockets are bound to a stand-in port: see package share. A release that does not support them binds the address itself.
+	TransportSharedTCP Transport = "shared-tcp"
+	TransportSharedUDP Transport = "shared-udp"
 )
 
-func transportOf(udp bool) Transport {
-	if udp {
+func (t Transport) udp() bool    { return t == TransportUDP || t == TransportSharedUDP }
+func (t Transport) shared() bool { return t == TransportSharedTCP || t == TransportSharedUDP }
+
+func transportOf(udp bool, s *listener.Socket) Transport {
+	switch shared := s.StandInPort() != 0; {
+	case udp && shared:
+		return TransportSharedUDP
+	case shared:
+		return TransportSharedTCP
+	case udp:
 		return TransportUDP
 	}
 	return TransportTCP
@@ -42,10 +53,18 @@ func transportOf(udp bool) Transport {
 
 // adoptSocket makes a socket of a descriptor, which it owns.
 func adoptSocket(t Transport, address netip.AddrPort, fd int) (*listener.Socket, error) {
-	if t == TransportUDP {
-		return listener.AdoptUDP(address, fd)
+	adopt, bound := listener.Adopt, address
+	if t.udp() {
+		adopt = listener.AdoptUDP
 	}
-	return listener.Adopt(address, fd)
+	if t.shared() {
+		bound = netip.AddrPortFrom(address.Addr(), listener.PortOf(fd))
+	}
+	s, err := adopt(bound, fd)
+	if err == nil && bound != address {
+		s.StandIn(address.Port())
+	}
+	return s, err
 }
 
 // ListeningSocket is a socket for client traffic that one process passes to the next.
@@ -79,7 +98,7 @@ func (p *Proxy) Sockets() ([]ListeningSocket, error) {
 			}
 			return nil, fmt.Errorf("hand over the listening socket of %v: %w", key.address, err)
 		}
-		out = append(out, ListeningSocket{Transport: transportOf(key.udp), Address: key.address, FD: fd})
+		out = append(out, ListeningSocket{Transport: transportOf(key.udp, b.socket), Address: key.address, FD: fd})
 	}
 	return out, nil
 }
@@ -194,7 +213,12 @@ func (p *Proxy) Retire(ctx context.Context) DrainReport {
 		l.SetClosing(true)
 	}
 	p.mu.Unlock()
+	p.binder.ports.Close()
 	for _, b := range bindings {
+		if b.socket.StandInPort() != 0 && b.protocol != UDP && b.protocol != overQUIC {
+			p.binder.closeBinding(b) // The new process may not have taken this socket, so its queue is emptied here.
+			continue
+		}
 		// The connections in the queue are left there, because the new process accepts
 		// them.
 		b.accept.Yield()

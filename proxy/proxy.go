@@ -15,6 +15,7 @@ import (
 	"github.com/pharos-lb/pharos/proxy/limit/clusterwide"
 	"github.com/pharos-lb/pharos/proxy/limit/sources"
 	"github.com/pharos-lb/pharos/proxy/listener"
+	"github.com/pharos-lb/pharos/proxy/listener/share"
 	"github.com/pharos-lb/pharos/proxy/loop/choice"
 	"github.com/pharos-lb/pharos/proxy/loop/cores"
 	"github.com/pharos-lb/pharos/proxy/observe/accesslog"
@@ -39,6 +40,9 @@ type Options struct {
 
 	// Cluster returns the nodes and keys for steering QUIC. It is called only while a listener has HTTP/3; nil: there is no cluster.
 	Cluster func() route.Cluster
+
+	// SharedPorts lets listeners use ports at which other programs listen on all addresses; nil: they cannot. Run closes it.
+	SharedPorts *share.Ports
 
 	Loops int // number of event loops for TCP and HTTP; default: one for each CPU
 
@@ -151,6 +155,7 @@ func New(opts Options) (*Proxy, error) {
 	p.certificates = certificateLoader{store: store, files: p.files, copies: opts.Pairs, reloaded: p.reloadCertificates}
 	p.compiler = compiler{log: log, certificates: store, files: p.files, denied: &p.denied, answers: &p.certificates.answers}
 	p.binder = binder{log: log, dispatcher: dispatcher{&p.forwarders, &p.probes.tcp}, clients: p.clients, denied: &p.denied}
+	p.binder.ports = opts.SharedPorts
 	p.Pools, p.updater = backend.New(backend.Options{
 		Logger: log, Node: opts.Node, Bell: p.limits.talk.Bell(), Certificates: store, Learned: opts.Learned,
 		Changed: p.changed, Cut: p.forwarders.cut,
@@ -237,6 +242,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 	// No other goroutine can take the turn any more, so this one may use the state.
 	p.stopListening()
 	p.binder.dropInherited()
+	p.binder.ports.Close()
 	p.updater.Stop()
 	cutNow, cutNowDone := context.WithCancel(context.Background())
 	cutNowDone()

@@ -51,6 +51,13 @@ func checkListening(address netip.AddrPort, fd int) error {
 	return nil
 }
 
+// PortOf returns the port that a socket is bound to, or 0.
+func PortOf(fd int) uint16 {
+	bound, _ := unix.Getsockname(fd)
+	at, _ := addrPort(bound)
+	return at.Port()
+}
+
 // addrPort converts a socket's own address to a netip.AddrPort, with its zone.
 func addrPort(sa unix.Sockaddr) (netip.AddrPort, bool) {
 	switch a := sa.(type) {

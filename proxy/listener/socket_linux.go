@@ -22,6 +22,7 @@ const backlog = 65535
 // protocol without refusing connections for a moment.
 type Socket struct {
 	address netip.AddrPort
+	standIn uint16 // the port that the socket is bound to instead; 0: none
 
 	mu sync.Mutex
 	fd int // -1 once closed
@@ -125,8 +126,17 @@ func setUp(fd, family, kind int, sa unix.Sockaddr, anyAddress bool) error {
 	return nil
 }
 
-// Address is the address that the socket is bound to.
+// Address is the address at which clients reach the socket.
 func (s *Socket) Address() netip.AddrPort { return s.address }
+
+// StandIn makes a new socket stand in for another port of its address: see package share.
+func (s *Socket) StandIn(port uint16) {
+	s.standIn = s.address.Port()
+	s.address = netip.AddrPortFrom(s.address.Addr(), port)
+}
+
+// StandInPort returns the port that the socket is bound to, or 0 if that is the port of Address.
+func (s *Socket) StandInPort() uint16 { return s.standIn }
 
 var errClosed = errors.New("listening socket is closed")
 

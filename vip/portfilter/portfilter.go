@@ -35,6 +35,8 @@ type Port struct {
 // Open says what clients may reach.
 type Open struct {
 	Ports map[Port]bool
+	// Shared has the stand-in port for each port that a listener shares with another program: see shared.go.
+	Shared map[Port]uint16
 	// Addresses are the VIPs for other services, which are not filtered.
 	Addresses map[netip.Addr]bool
 }
@@ -162,13 +164,16 @@ func (f *Filter) Trouble() error {
 
 // content is what the table has.
 type content struct {
-	vips  map[netip.Addr]bool
-	ports map[Port]bool
-	nat   natMode // write chooses it
+	vips   map[netip.Addr]bool
+	ports  map[Port]bool
+	shared map[Port]uint16
+	nat    natMode // write chooses it
 }
 
+func (c *content) empty() bool { return len(c.vips)+len(c.shared) == 0 }
+
 func (f *Filter) wanted() *content {
-	c := &content{vips: map[netip.Addr]bool{}, ports: map[Port]bool{}}
+	c := &content{vips: map[netip.Addr]bool{}, ports: map[Port]bool{}, shared: map[Port]uint16{}}
 	for _, a := range f.vips {
 		if !f.open.Addresses[a] {
 			c.vips[a] = true
@@ -179,6 +184,18 @@ func (f *Filter) wanted() *content {
 			c.ports[p] = true
 		}
 	}
+	if len(f.open.Shared) == 0 {
+		return c
+	}
+	covered := make(map[netip.Addr]bool, len(f.vips)) // includes the VIPs for other services
+	for _, a := range f.vips {
+		covered[a] = true
+	}
+	for p, standIn := range f.open.Shared {
+		if covered[p.Address] {
+			c.shared[p] = standIn
+		}
+	}
 	return c
 }
 
@@ -187,12 +204,12 @@ func (f *Filter) update() {
 		return
 	}
 	want := f.wanted()
-	if w := f.written; w != nil && maps.Equal(w.vips, want.vips) && maps.Equal(w.ports, want.ports) {
+	if w := f.written; w != nil && maps.Equal(w.vips, want.vips) && maps.Equal(w.ports, want.ports) && maps.Equal(w.shared, want.shared) {
 		return
 	}
 	err := f.write(want)
 	// A process without privileges cannot even look for a table, and needs none while it has no VIPs.
-	if unneeded := len(want.vips) == 0 && f.changes == nil; err == nil || unneeded {
+	if unneeded := want.empty() && f.changes == nil; err == nil || unneeded {
 		f.written, f.trouble = want, nil
 		return
 	}
@@ -204,7 +221,7 @@ func (f *Filter) update() {
 }
 
 func (f *Filter) write(want *content) (err error) {
-	if len(want.vips) == 0 {
+	if want.empty() {
 		if err = removeTable(f.table); err == nil {
 			f.changes.close()
 			f.changes = nil

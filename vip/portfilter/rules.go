@@ -33,6 +33,8 @@ type family struct {
 	allPorts *nftables.Set // VIP . protocol
 	ignored  *nftables.Set // VIP; the kernel removes each after its timeout
 	asked    *nftables.Set // VIP . UDP port . remote address; the kernel fills it
+	shared   *nftables.Set // VIP . protocol . port
+	standIns *nftables.Set // VIP . protocol . stand-in port : shared port
 }
 
 func families(t *nftables.Table) []*family {
@@ -49,6 +51,9 @@ func families(t *nftables.Table) []*family {
 		f.ignored.HasTimeout = true
 		f.asked = set("asked", address, nftables.TypeInetService, address)
 		f.asked.Dynamic, f.asked.HasTimeout, f.asked.Timeout = true, true, replyWithin
+		f.shared = set("shared", address, nftables.TypeInetProto, nftables.TypeInetService)
+		f.standIns = set("stand_ins", address, nftables.TypeInetProto, nftables.TypeInetService)
+		f.standIns.IsMap, f.standIns.DataType = true, nftables.TypeInetService
 		return f
 	}
 	return []*family{
@@ -76,7 +81,7 @@ func addRule(c *nftables.Conn, chain *nftables.Chain, parts ...clause) {
 	c.AddRule(&nftables.Rule{Table: chain.Table, Chain: chain, Exprs: slices.Concat(parts...)})
 }
 
-func addRules(c *nftables.Conn, t *nftables.Table, all []*family, nat natMode) {
+func addRules(c *nftables.Conn, t *nftables.Table, all []*family, nat natMode, shared map[Port]uint16) {
 	hook := func(name string, at *nftables.ChainHook) *nftables.Chain {
 		return c.AddChain(&nftables.Chain{Table: t, Name: name, Type: nftables.ChainTypeFilter, Hooknum: at, Priority: nftables.ChainPriorityFilter})
 	}
@@ -85,6 +90,7 @@ func addRules(c *nftables.Conn, t *nftables.Table, all []*family, nat natMode) {
 	lo := binary.NativeEndian.AppendUint32(nil, loopback)
 	input, output := hook("input", nftables.ChainHookInput), hook("output", nftables.ChainHookOutput)
 	closed := c.AddChain(&nftables.Chain{Table: t, Name: "closed"})
+	refuse := c.AddChain(&nftables.Chain{Table: t, Name: "refuse"})
 
 	rule(input, tcp, opensNothing(), accept)
 	rule(output, meta(expr.MetaKeyL4PROTO, expr.CmpOpNeq, unix.IPPROTO_UDP), accept)
@@ -96,6 +102,9 @@ func addRules(c *nftables.Conn, t *nftables.Table, all []*family, nat natMode) {
 		ignore := slices.Concat(in(f.ignored, destination), meta(expr.MetaKeyIIF, expr.CmpOpNeq, lo...), clause{&expr.Verdict{Kind: expr.VerdictDrop}})
 		rule(input, is, tcp, ignore)
 		rule(input, is, udp, quicInitial(), ignore)
+		if len(shared) > 0 {
+			rule(input, is, in(f.shared, destination, protocol, destinationPort), findsWildcard(), goTo(refuse))
+		}
 		rule(input, is, in(f.ports, destination, protocol, destinationPort), accept)
 		rule(input, is, in(f.vips, destination), goTo(closed))
 
@@ -110,9 +119,16 @@ func addRules(c *nftables.Conn, t *nftables.Table, all []*family, nat natMode) {
 	}
 	rule(closed, meta(expr.MetaKeyIIF, expr.CmpOpEq, lo...), accept) // the machine itself
 	rule(closed, meta(expr.MetaKeyNFPROTO, expr.CmpOpEq, unix.NFPROTO_IPV6), laterFragment(), accept)
+	rule(closed, goTo(refuse))
 	// Clients get the same answer as from a port on which nothing listens.
-	rule(closed, tcp, clause{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}})
-	rule(closed, clause{&expr.Reject{Type: unix.NFT_REJECT_ICMPX_UNREACH, Code: unix.NFT_REJECT_ICMPX_PORT_UNREACH}})
+	rule(refuse, tcp, clause{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}})
+	rule(refuse, clause{&expr.Reject{Type: unix.NFT_REJECT_ICMPX_UNREACH, Code: unix.NFT_REJECT_ICMPX_PORT_UNREACH}})
+	for p := range shared {
+		if p.Protocol == UDP {
+			addTranslation(c, t, all)
+			break
+		}
+	}
 	if nat != natNone {
 		addNATRules(c, t, all, closed, nat)
 	}

@@ -108,11 +108,11 @@ func commit(name string, want *content, nat natMode, update bool) error {
 				return err
 			}
 		}
-		if err := errors.Join(c.AddSet(f.asked, nil), c.AddSet(f.ignored, nil)); err != nil {
+		if err := errors.Join(c.AddSet(f.asked, nil), c.AddSet(f.ignored, nil), f.addSharedSets(c, want.shared)); err != nil {
 			return err
 		}
 	}
-	addRules(c, t, all, nat)
+	addRules(c, t, all, nat, want.shared)
 	return c.Flush()
 }
 
@@ -125,15 +125,19 @@ func (f *family) keys(want *content) map[*nftables.Set]map[string]bool {
 		}
 	}
 	for p := range want.ports {
-		switch key := append(p.Address.AsSlice(), byte(p.Protocol), 0, 0, 0); {
+		switch {
 		case !f.has(p.Address):
 		case p.Number == 0:
-			keys[f.allPorts][string(key)] = true
+			keys[f.allPorts][string(append(p.Address.AsSlice(), byte(p.Protocol), 0, 0, 0))] = true
 		default:
-			keys[f.ports][string(append(binary.BigEndian.AppendUint16(key, p.Number), 0, 0))] = true
+			keys[f.ports][string(p.key())] = true
 		}
 	}
 	return keys
+}
+
+func (p Port) key() []byte {
+	return append(binary.BigEndian.AppendUint16(append(p.Address.AsSlice(), byte(p.Protocol), 0, 0, 0), p.Number), 0, 0)
 }
 
 // fill adds the messages that give a set exactly these keys.
