@@ -50,8 +50,12 @@ generate) # Generated files depend on the versions of their compilers, so these 
 test)
 	packages=(mmdebstrap e2fsprogs iptables gcc libc6-dev bird2 systemd chromium-headless-shell postgresql mariadb-server
 		redis-server knot curl apache2-utils openssl haproxy nginx-light libnginx-mod-stream libnginx-mod-http-modsecurity slapd
-		postfix ansible-core prometheus rsyslog rsyslog-openssl goaccess rpm acl php-fpm uwsgi-plugin-python3 ngtcp2-client)
+		postfix ansible-core prometheus rsyslog rsyslog-openssl goaccess rpm acl php-fpm uwsgi-plugin-python3 ngtcp2-client ufw dbus)
 	[ "$(uname -m)" != x86_64 ] || packages+=(user-mode-linux kmod) # Debian has this kernel only for x86.
+	if ! installed firewalld; then # The tests run it in namespaces. It must not filter this machine.
+		[ "$(id -u)" != 0 ] || { mkdir -p /etc/systemd/system && ln -sf /dev/null /etc/systemd/system/firewalld.service; }
+		install firewalld
+	fi
 	docker=(docker.io)
 	grep -qs '^12\.' /etc/debian_version || docker+=(docker-cli) # From Debian 13 on, the command has its own package.
 	have dockerd && installed "${packages[@]}" || install "${docker[@]}" "${packages[@]}"
