@@ -80,6 +80,7 @@ func newSnapshot(f *Facts) *snapshot {
 		s.pools[f.Proxy.Pools[i].Name] = &f.Proxy.Pools[i]
 	}
 	s.shortage = shortageOf(f.Needs.all, s.pools, f.Supplies)
+	s.tellRefused()
 	return s
 }
 

@@ -53,10 +53,11 @@ type Gate struct {
 	yielded   bool      // it was closed for such a node last
 }
 
-// Well reports whether the node announces the VIP and has no fault that concerns it. Its pools do not count: if a pool is short
-// on all nodes, they still have to leave the VIP to each other for other faults.
+// Well reports whether the node announces the VIP and has no fault that concerns it. Its pools and its firewall do not count:
+// if those are alike on all nodes, the nodes still have to leave the VIP to each other for other faults.
 func (g Gate) Well() bool {
-	return g.Open && !slices.ContainsFunc(g.Overruled, func(r Reason) bool { return r.Code != ReasonTooFewHealthy })
+	isFault := func(r Reason) bool { return r.Code != ReasonTooFewHealthy && r.Code != ReasonFirewall }
+	return g.Open && !slices.ContainsFunc(g.Overruled, isFault)
 }
 
 // yields reports whether the gate is closed because another node lacks less.

@@ -28,6 +28,12 @@ type Observation struct {
 
 	Unproven []string // addresses of its listeners that have not passed a probe yet
 	Fallen   []string // addresses of its listeners that have failed too many probes, each with the reason
+	// These concern the machine's firewall: see firewall.go.
+	Refused         []string // what it refuses, with the remedy
+	Blocked         bool     // it refuses a port that counts for the VIP
+	Admitted        bool     // Better admits clients to such a port
+	FirewallPending bool     // such a port has not been checked yet
+
 	// Standalone means that the VIP needs no listener: it is for something else than the proxy.
 	Standalone bool
 	Untested   bool     // the VIP's own check has no result yet
@@ -128,6 +134,7 @@ func (o Observation) causes(open bool) (c causes) {
 		c.add(ReasonUnchecked, intended, "pool %s: the first health checks are still running", strings.Join(o.Unchecked, ", "))
 	}
 	o.pools(&c, open)
+	o.firewall(&c, open)
 	if o.Disk != "" {
 		c.add(ReasonDisk, excusable, "%s", o.Disk)
 	}
@@ -141,6 +148,21 @@ func (o Observation) causes(open bool) (c causes) {
 		c.add(ReasonNoNeighbor, intended, "none of the VIP's neighbors lists this node, or the node has no address of the VIP's family (IPv4 or IPv6) to use as next hop")
 	}
 	return c
+}
+
+// firewall adds the ports that the machine's firewall refuses.
+func (o Observation) firewall(c *causes, open bool) {
+	switch message := strings.Join(o.Refused, "; "); {
+	case message != "" && o.Admitted && o.Better != "":
+		c.add(ReasonFirewall, failure, "%s", message)
+	case message != "":
+		c.shown = append(c.shown, Reason{Code: ReasonFirewall, Message: message})
+	case o.Admitted && o.Better != "":
+		c.add(ReasonGroup, failure, "the machine's firewall blocks a port of another VIP of the group, which %s serves", o.Better)
+	}
+	if o.FirewallPending && !open {
+		c.add(ReasonUnproven, intended, "the node has not checked the machine's firewall yet")
+	}
 }
 
 // pools adds the faults of the VIP's pools.
@@ -157,7 +179,7 @@ func (o Observation) pools(c *causes, open bool) {
 		c.add(ReasonNoServer, failure, "pool %s: no usable server on this node, but on %s: see \"pharos server list\"", strings.Join(o.Empty, ", "), o.Better)
 	}
 	if o.Unheard && (!open || o.CutOff) {
-		c.add(ReasonUnchecked, intended, "a pool lacks servers on this node, and the other nodes have not reported theirs yet")
+		c.add(ReasonUnchecked, intended, "this node cannot serve all of the VIP, and has not heard yet whether the other nodes can")
 	}
 }
 

@@ -19,7 +19,8 @@ func (d *Decider) moveApart(v config.VIP, s *snapshot, into map[netip.Addr]Gate,
 	shared := s.observeVIP(v)
 	for _, a := range v.Addresses {
 		o := s.observeAddress(shared, v, a)
-		d.weighOthers(&o, v, s, d.alone.addresses[a], now, func(m member.Meta) bool { return m.WellAt(v.Name, a) })
+		well := func(m member.Meta) bool { return m.WellAt(v.Name, a) }
+		d.weighOthers(&o, v, []netip.Addr{a}, s, d.alone.addresses[a], now, well)
 		o.SteeringPending = s.steeringPending(now, o.OthersWell)
 		g := d.alone.addresses[a].Step(o, now)
 		d.rank(&g, d.alone.addresses[a], v, a, s, now)
@@ -81,7 +82,7 @@ func (d *Decider) moveTogether(v config.VIP, s *snapshot, into map[netip.Addr]Ga
 		}
 	}
 	impaired := shared.impaired() || s.shortage.misses(s.Needs.vips[v.Name])
-	d.weighOthers(&whole, v, s, d.alone.vips[v.Name], now, func(m member.Meta) bool {
+	d.weighOthers(&whole, v, v.Addresses, s, d.alone.vips[v.Name], now, func(m member.Meta) bool {
 		return servesBetter(m, v.Name, working, broken, impaired) && d.servesRest(m, v, s)
 	})
 	whole.SteeringPending = s.steeringPending(now, whole.OthersWell)
@@ -126,6 +127,9 @@ func (o *Observation) join(a Observation) {
 	list(&o.Unproven, a.Unproven)
 	list(&o.Fallen, a.Fallen)
 	list(&o.Failed, a.Failed)
+	list(&o.Refused, a.Refused)
+	o.Blocked = o.Blocked || a.Blocked
+	o.FirewallPending = o.FirewallPending || a.FirewallPending
 	o.Standalone, o.Untested = o.Standalone || a.Standalone, o.Untested || a.Untested
 	o.Listeners = max(o.Listeners, a.Listeners)
 	o.Partly = o.Partly || a.Partly && a.Link == ""
@@ -234,6 +238,7 @@ func (s *snapshot) observeAddress(o Observation, v config.VIP, a netip.Addr) Obs
 		}
 		served++
 	}
+	s.seeFirewall(&o, v, a)
 	o.seeService(v, a, s.Checks, !s.ProbeFrom.IsZero() && slices.Contains(s.Inherited, v.Name))
 	o.Partly = o.AddressError == "" && len(o.Failed) == 0 && (served > 0 || o.Listeners == 0 && o.Standalone)
 	if !o.Unrouted {

@@ -91,6 +91,9 @@ func (d *Decider) rank(g *Gate, was Gate, v config.VIP, a netip.Addr, s *snapsho
 		}
 	}
 	found, why := s.siteHealth(*g, v, peers)
+	if behind, reason := s.firewallHealth(v, a, peers); behind > found {
+		found, why = behind, reason
+	}
 	told := down
 	if g.standing.health > intact || !was.Open {
 		for _, m := range peers {

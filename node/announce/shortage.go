@@ -2,6 +2,7 @@ package announce
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -136,10 +137,12 @@ const HearingPatience = 2 * time.Second
 const ReturnPatience = 5 * time.Second
 
 // weighOthers adds to an observation what the other nodes could do for the VIP. well reports whether a node serves it without a
-// fault, apart from its pools. was is the gate so far.
-func (d *Decider) weighOthers(o *Observation, v config.VIP, s *snapshot, was Gate, now time.Time, well func(member.Meta) bool) {
+// fault, apart from its pools and its firewall. was is the gate so far, which decides for these addresses.
+func (d *Decider) weighOthers(
+	o *Observation, v config.VIP, addresses []netip.Addr, s *snapshot, was Gate, now time.Time, well func(member.Meta) bool,
+) {
 	needs := s.Needs.vips[v.Name]
-	o.Lacks = s.shortage.misses(needs)
+	o.Lacks = s.shortage.misses(needs) || o.Blocked
 	if len(s.Others) == 0 && !s.OnlyMember {
 		o.CutOff = o.Lacks && !o.Unrouted && now.Before(d.cutOff.Add(ReturnPatience))
 		o.Unheard = o.CutOff || o.Lacks && s.expectsOthers(v, now)
@@ -150,6 +153,11 @@ func (d *Decider) weighOthers(o *Observation, v config.VIP, s *snapshot, was Gat
 			continue
 		}
 		gains, loses := s.shortage.compare(m, v, needs)
+		ports, closes := s.comparePorts(m, v, addresses)
+		gains = append(gains, ports...)
+		if closes || loses {
+			gains, loses = nil, true
+		}
 		// If this node serves nothing, any other one is better.
 		o.OthersWell = o.OthersWell || !loses || o.Owed > 0 || !o.Partly
 		if !loses && d.absence.missedChangesOf(m, s.Revision) {
@@ -162,6 +170,10 @@ func (d *Decider) weighOthers(o *Observation, v config.VIP, s *snapshot, was Gat
 			continue
 		}
 		o.Better = m.Name
+		if o.Admitted = slices.ContainsFunc(gains, isPortNeed); o.Admitted {
+			o.Lag = firewallLag
+			gains = slices.DeleteFunc(gains, isPortNeed)
+		}
 		for _, need := range gains {
 			if need.MinHealthy == 0 {
 				o.Empty = append(o.Empty, need.Pool)

@@ -37,7 +37,7 @@ func ProbeTargets(c config.Config) []probe.Target {
 				out = append(out, probe.Target{
 					Key:  probe.Key{Listener: l.Name, Address: netip.AddrPortFrom(a, l.Port)},
 					Kind: probeKind(l.Protocol), Interval: *v.Probe.Interval, Timeout: v.Probe.Timeout, Fall: v.Probe.Fall,
-					Kernel: carried[l.Name],
+					Kernel: carried[l.Name], QUIC: l.HTTP3,
 				})
 			}
 		}

@@ -49,6 +49,7 @@ type Target struct {
 	Timeout  time.Duration // time limit of one probe, above 0
 	Fall     int           // number of failures in a row until the address counts as failed, at least 1
 	Kernel   bool          // the kernel may forward the traffic; Stream and Datagram only
+	QUIC     bool          // the listener also has the UDP port
 }
 
 // ErrNotForwarded means that the kernel does not forward the traffic to an address, but

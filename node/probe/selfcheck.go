@@ -17,6 +17,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/pulse"
 	"github.com/pharos-lb/pharos/node/tasks"
 	"github.com/pharos-lb/pharos/proxy/budget"
+	"github.com/pharos-lb/pharos/vip/firewall"
 )
 
 const (
@@ -69,6 +70,8 @@ type Config struct {
 	Forward Forwarding
 	// Detached reports whether the kernel's program is missing on an interface. If it is nil, the kernel's targets never rest.
 	Detached func() bool
+	// Firewall is nil if the machine's firewall is not checked.
+	Firewall Firewall
 	// Dir is a directory on the disk that the node needs. If it is empty, no disk is checked.
 	Dir    string
 	Logger *slog.Logger
@@ -93,6 +96,9 @@ type SelfCheck struct {
 	paused  bool
 	rounds  []*round // Each target that is probed has one round. See raise.
 
+	ports    map[firewall.Port]bool // those of the targets: see firewall.go. The map is replaced, never changed.
+	newPorts chan struct{}
+
 	full time.Time // when targets that rest were probed last; only beat uses it
 }
 
@@ -101,7 +107,11 @@ func New(c Config) *SelfCheck {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &SelfCheck{config: c, atLimit: budget.AcceptPaused, waits: waits{read: readWaits}, ask: func(ctx context.Context, a *prober) error { return a.ask(ctx) }, changes: make(chan struct{}, 1), turns: make(chan struct{}, turns), wake: make(chan struct{}, 1), targets: map[Key]Target{}}
+	return &SelfCheck{
+		config: c, atLimit: budget.AcceptPaused, waits: waits{read: readWaits}, targets: map[Key]Target{},
+		ask:     func(ctx context.Context, a *prober) error { return a.ask(ctx) },
+		changes: make(chan struct{}, 1), turns: make(chan struct{}, turns), wake: make(chan struct{}, 1), newPorts: make(chan struct{}, 1),
+	}
 }
 
 // Follow makes these targets the only ones that are probed. Targets that do not change keep
@@ -114,6 +124,9 @@ func (v *SelfCheck) Follow(targets []Target) {
 	v.mu.Lock()
 	same := maps.Equal(v.targets, next)
 	v.targets = next
+	if !same && v.config.Firewall != nil {
+		v.followPorts(FirewallPorts(maps.Values(next)))
+	}
 	v.mu.Unlock()
 	if !same {
 		v.wakeUp()
@@ -166,6 +179,9 @@ func (v *SelfCheck) Run(ctx context.Context) error {
 	v.full = time.Now()
 	group.Go(func() { every(ctx, beatEvery, v.beat) })
 	group.Go(func() { every(ctx, lookEvery, v.look) })
+	if v.config.Firewall != nil {
+		group.Go(func() { v.runFirewall(ctx) })
+	}
 	rounds := make(map[Key]*round)
 	defer func() {
 		for _, r := range rounds {

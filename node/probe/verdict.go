@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/pharos-lb/pharos/vip/firewall"
 )
 
 // Outcome is the result of one probe.
@@ -50,6 +52,9 @@ func (v Verdict) Doubted() bool { return v.row > 0 && !v.Fallen }
 type State struct {
 	// Targets has the verdict on each address that is probed.
 	Targets map[Key]Verdict
+	// Refused has the ports that the machine's firewall refuses, and Unchecked those for which that is not known yet.
+	Refused   map[firewall.Port]firewall.Refusal
+	Unchecked map[firewall.Port]bool
 	// Owed is how long an event loop has not answered. It is 0 unless that is too long.
 	Owed time.Duration
 	// Disk and Descriptors say what is used up. They are empty if nothing is.
