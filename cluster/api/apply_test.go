@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -402,6 +403,12 @@ func (n *fakeNode) OwnerErrors() map[string]string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.ownerErrors
+}
+
+func (n *fakeNode) FirewallWarning(context.Context, string) string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.firewall
 }
 
 func (n *fakeNode) ListenerErrors() map[string]string {

@@ -246,6 +246,7 @@ type fakeNode struct {
 	applyError     string
 	ownerErrors    map[string]string
 	listenerErrors map[string]string
+	firewall       string
 	stuck          bool // never runs anything
 	status         *pharosv1.NodeStatusResponse
 	routing        *pharosv1.NodeRoutingResponse

@@ -148,6 +148,7 @@ func (s *Service) apply(ctx context.Context, request *pharosv1.ApplyRequest, pre
 	response.Version = result.Version
 	if request.GetWait() && result.Version > 0 { // every node starts with version 0
 		response.Nodes = s.Peers.AwaitOwner(ctx, note.Owner, result.Revision, timeout)
+		response.Warnings = append(response.Warnings, s.Peers.FirewallWarnings(ctx, note.Owner, result.Revision, response.Nodes)...)
 	}
 	return response, nil
 }

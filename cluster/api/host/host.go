@@ -108,6 +108,9 @@ type Node interface {
 	OwnerErrors() map[string]string
 	// ListenerErrors says why the node leaves out some listeners of Kubernetes Services, by listener.
 	ListenerErrors() map[string]string
+	// FirewallWarning says which ports of an owner the machine's firewall blocks, or is empty. For the platform, it covers all owners.
+	// It waits for the check of new ports.
+	FirewallWarning(ctx context.Context, owner string) string
 	// Drain withdraws the node's VIPs, lets the requests in flight finish until the deadline
 	// has passed, and closes the node's listeners. A temporary drain ends with the node's process.
 	Drain(ctx context.Context, deadline time.Duration, temporary bool) (*pharosv1.DrainResponse, error)

@@ -203,5 +203,5 @@ func (s *Service) WaitApplied(ctx context.Context, request *pharosv1.WaitApplied
 	if err != nil {
 		return nil, status.FromContextError(err).Err()
 	}
-	return answer, nil
+	return answer, s.Peers.TellFirewall(ctx)
 }

@@ -132,6 +132,8 @@ func (v VIP) columns() []any {
 	reason := v.ARP.Message
 	if !v.Announcing && len(v.Reasons) > 0 {
 		reason = firstReason(v)
+	} else if len(v.Reasons) > 0 {
+		reason += ", but " + firstReason(v)
 	}
 	return []any{v.Name, cli.List(v.Addresses), cli.YesNo(v.ARP.Held), cli.Time(v.ARP.Since), "on " + v.ARP.where(), reason}
 }
