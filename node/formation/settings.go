@@ -15,6 +15,7 @@ import (
 	"unicode"
 
 	"github.com/pharos-lb/pharos/cluster/boundedfile"
+	"github.com/pharos-lb/pharos/cluster/config/formats"
 	"github.com/pharos-lb/pharos/cluster/config/yamldoc"
 	"github.com/pharos-lb/pharos/cluster/textfile"
 	"github.com/pharos-lb/pharos/node/nodefile"
@@ -50,7 +51,7 @@ func words(list string) []string {
 	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 }
 
-// Or returns in, with the settings of other in place of those that it lacks.
+// Or returns in, with the settings of other in place of those that it lacks. The name and the address get their usual spelling.
 func (in Input) Or(other Input) Input {
 	if len(in.Peers) == 0 {
 		in.Peers = other.Peers
@@ -59,7 +60,8 @@ func (in Input) Or(other Input) Input {
 		in.NodeAddresses = other.NodeAddresses
 	}
 	in.SecretFile, in.ConfigFile = cmp.Or(in.SecretFile, other.SecretFile), cmp.Or(in.ConfigFile, other.ConfigFile)
-	in.Name, in.Address = cmp.Or(in.Name, other.Name), cmp.Or(in.Address, other.Address)
+	in.Name = strings.ToLower(cmp.Or(in.Name, other.Name))
+	in.Address = formats.BareAddress(cmp.Or(in.Address, other.Address))
 	return in
 }
 
@@ -146,7 +148,7 @@ func (in Input) node() (s Settings, err error) {
 		}
 	}
 	for _, text := range in.NodeAddresses {
-		a, err := netip.ParseAddr(text)
+		a, err := netip.ParseAddr(formats.BareAddress(text))
 		if err != nil {
 			return s, fmt.Errorf("the node address %q is not an IP address", text)
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/scope"
 	"github.com/pharos-lb/pharos/cluster/api/view"
 	"github.com/pharos-lb/pharos/cluster/config"
+	"github.com/pharos-lb/pharos/cluster/config/formats"
 )
 
 // Service implements the calls that report on the nodes.
@@ -88,7 +89,7 @@ func (s *Service) Explain(ctx context.Context, request *pharosv1.ExplainRequest)
 	state := s.Cluster.State()
 	known := state.Snapshot.Config.VIPs
 	at := slices.IndexFunc(known, func(v config.VIP) bool { return v.Name == request.GetVip() })
-	if address, err := netip.ParseAddr(request.GetVip()); at < 0 && err == nil {
+	if address, err := netip.ParseAddr(formats.BareAddress(request.GetVip())); at < 0 && err == nil {
 		at = slices.IndexFunc(known, func(v config.VIP) bool { return slices.Contains(v.Addresses, address.Unmap()) })
 	}
 	if at < 0 {

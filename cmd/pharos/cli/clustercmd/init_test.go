@@ -42,7 +42,7 @@ func TestInit(t *testing.T) {
 		made = f
 		return nil
 	})
-	stdout, stderr, code := pharos(t, home, "", "init", "--dir", dir, "--name", "n1", "--address", "127.0.0.1")
+	stdout, stderr, code := pharos(t, home, "", "init", "--dir", dir, "--name", "N1", "--address", "127.0.0.1/32")
 	if code != 0 {
 		t.Fatal(stderr)
 	}
@@ -116,7 +116,7 @@ func TestInitThatFailsLeavesNothing(t *testing.T) {
 		"node file":         {unwritable, []string{"--name", "n1", "--address", "127.0.0.1"}, cli.ExitFailed, full.Error()},
 		"no name":           {failing, []string{"--address", "127.0.0.1"}, cli.ExitUsage, "--name is required: the host name \"localhost\" cannot be used"},
 		"no address":        {failing, []string{"--name", "n1"}, cli.ExitUsage, "--address is required: this machine has several addresses"},
-		"bad name":          {failing, []string{"--name", "N1", "--address", "127.0.0.1"}, cli.ExitFailed, "name"},
+		"bad name":          {failing, []string{"--name", "n_1", "--address", "127.0.0.1"}, cli.ExitFailed, "name"},
 		"bad address":       {failing, []string{"--name", "n1", "--address", "0.0.0.0"}, cli.ExitFailed, "address"},
 		"bad node address":  {failing, []string{"--name", "n1", "--address", "127.0.0.1", "--node-address", "here"}, cli.ExitFailed, "--node-address"},
 		"bad token's life":  {failing, []string{"--name", "n1", "--address", "127.0.0.1", "--token-ttl", "25h"}, cli.ExitFailed, "24h"},
