@@ -86,7 +86,7 @@ func (n *Node) openControl(alone bool) (err error) {
 		return err
 	}
 	n.reporter = &status.Reporter{
-		Self: n.config, Version: n.opts.Version, Started: n.started, Memory: n.memory, Identity: n.identity,
+		Self: n.config, Version: n.opts.Version, Started: n.started, Identity: n.identity,
 		Store: n.store, Members: n.members, Leases: n.leases, ControlWarnings: n.controlWarnings,
 		Reconciler: n.reconciler, Proxy: n.proxy, Speaker: n.speaker, Holder: n.holder, Steering: n.steering, Forwarding: n.forwarding,
 		Names: n.names, Denylist: n.denylist, AccessLog: n.access, Traces: n.traces, Counter: n.trialCounter,
@@ -94,7 +94,7 @@ func (n *Node) openControl(alone bool) (err error) {
 	drills := faults.Handler{Breaker: n.opts.Breaker, Dir: n.opts.Dir, Self: n.config, Members: livenessAPI{n}.Members, View: n.reconciler.View, Names: n.names}
 	n.api, err = api.NewServer(api.Config{
 		Identity: n.identity, Cluster: clusterAPI{n.store, n}, Node: nodeAPI{n.reporter, n.history, n}, Liveness: livenessAPI{n}, Faults: drills,
-		Logger: n.logger, Dir: n.opts.Dir, Refusals: n.refusals, Memory: n.memory, ExpectHeap: memory.Expect,
+		Logger: n.logger, Dir: n.opts.Dir, Refusals: n.refusals, Memory: memory.Limit, ExpectHeap: memory.Expect,
 		Routes:      host.Routes{Migrated: inherit.Migrated, Unmigrated: inherit.Unmigrated},
 		ClusterTime: n.clusterTime, ProbeGossip: n.peers().ProbeGossip,
 	})

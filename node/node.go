@@ -75,7 +75,6 @@ type Node struct {
 	identity *security.Identity
 	started  time.Time
 	clock    *clustertime.Clock
-	memory   uint64 // bytes of memory that this process may use; 0: not known
 
 	speaker      *bgp.Speaker
 	addrs        *addr.Manager
@@ -132,7 +131,7 @@ func New(opts Options) (_ *Node, err error) {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
 	n := &Node{
-		opts: opts, started: time.Now(), memory: memory.Limit(),
+		opts: opts, started: time.Now(),
 		upgrades: make(chan upgradeOrder), ended: make(chan struct{}), repaired: make(chan struct{}), removal: make(chan struct{}, 1),
 	}
 	n.clock = clustertime.New(n.started)

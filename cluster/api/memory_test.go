@@ -69,7 +69,10 @@ func TestADocumentThatAMemberHasNoMemoryForIsRefused(t *testing.T) {
 	}
 
 	n1 := h.members["n1"]
-	small, err := NewServer(Config{Identity: n1.identity, Cluster: fakeCluster{h.fakeRaft, "n1"}, Node: n1.node, Liveness: h.gossip, Dir: t.TempDir(), Memory: need - 1})
+	small, err := NewServer(Config{
+		Identity: n1.identity, Cluster: fakeCluster{h.fakeRaft, "n1"}, Node: n1.node, Liveness: h.gossip, Dir: t.TempDir(),
+		Memory: func() uint64 { return need - 1 },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -69,9 +69,9 @@ type Config struct {
 	// Dir is the data directory, where the Server keeps the audit log, and what the members'
 	// builds can read.
 	Dir string
-	// Memory is how much memory this node may use, in bytes. If it is 0, the amount is unknown,
+	// Memory returns how much memory this node may use, in bytes. If it is nil or returns 0, the amount is unknown,
 	// and the Server accepts documents as if there were enough.
-	Memory uint64
+	Memory func() uint64
 	// ExpectHeap is told how many bytes the heap will have with a large document, before that is
 	// parsed. It may be nil.
 	ExpectHeap func(bytes uint64)

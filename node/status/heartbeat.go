@@ -13,6 +13,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/member"
 	"github.com/pharos-lb/pharos/node/announce"
 	"github.com/pharos-lb/pharos/node/holder"
+	"github.com/pharos-lb/pharos/node/memory"
 	"github.com/pharos-lb/pharos/node/reconcile"
 )
 
@@ -25,7 +26,8 @@ func (r *Reporter) Heartbeat() member.Meta {
 	ownFailure := v.Network.Failure != nil && v.Network.Report.Phase != member.Waiting
 	m := member.Meta{
 		Control: r.Self.Address, Addresses: texts(r.Self.Addresses),
-		Ready: ready(withoutOwnersVIPs(status, v)), Draining: status.Draining, AppliedVersion: status.AppliedVersion, Load: loadPerCore(), Memory: r.Memory,
+		Ready: ready(withoutOwnersVIPs(status, v)), Draining: status.Draining, AppliedVersion: status.AppliedVersion,
+		Load: loadPerCore(), Memory: memory.Limit(),
 		Revision: v.Revision, Shifts: v.Shifts, Shortfalls: new(v.Shortfalls), Rollout: v.Network.Report,
 		Partial: len(v.OwnerFailures)+len(v.Unbound) > 0 || ownFailure,
 	}

@@ -58,7 +58,6 @@ type Reporter struct {
 	Denylist   *denylist.Enforcer
 	Traces     *otlp.Exporter
 	Leases     *agent.Agent
-	Memory     uint64 // bytes that this process may use; 0: not known
 	Counter    *TrialCounter
 
 	// ControlWarnings returns the warnings that only the node itself has.
@@ -100,6 +99,7 @@ func (r *Reporter) BriefStatus(context.Context) *pharosv1.NodeStatusResponse {
 func (r *Reporter) statusWith(v *reconcile.View, traffic proxy.Status) *pharosv1.NodeStatusResponse {
 	out := withARP(describe(v, traffic, r.Speaker.Status()), r.Holder.Status())
 	out.Leaving = r.Reconciler.DrainUnderWay()
+	out.Resources = describeResources()
 	withDataplanes(out, v.Config, r.Forwarding.Status())
 	out.Name, out.SoftwareVersion, out.Started = r.Self.Name, r.Version, timestamppb.New(r.Started)
 	out.CertificateEnds, out.AuthorityEnds = timestamppb.New(r.Identity.NotAfter()), timestamppb.New(r.Identity.AuthorityEnds())

@@ -9,14 +9,13 @@
 package pharosv1
 
 import (
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
-
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
 )
 
 const (
@@ -4322,6 +4321,7 @@ type NodeStatusResponse struct {
 	Leaving               bool                   `protobuf:"varint,22,opt,name=leaving,proto3" json:"leaving,omitempty"`                                                            // a drain was requested or is in progress, so other nodes must not count on this one
 	SiteDrain             string                 `protobuf:"bytes,23,opt,name=site_drain,json=siteDrain,proto3" json:"site_drain,omitempty"`                                        // the phase of the site's drain on this node: finishing or drained; empty: there is none
 	SiteLingering         int64                  `protobuf:"varint,24,opt,name=site_lingering,json=siteLingering,proto3" json:"site_lingering,omitempty"`                           // while finishing: the requests and connections that the drain waits for
+	Resources             *Resources             `protobuf:"bytes,30,opt,name=resources,proto3" json:"resources,omitempty"`                                                         // absent: the node's release does not report them
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -4524,6 +4524,82 @@ func (x *NodeStatusResponse) GetSiteLingering() int64 {
 	return 0
 }
 
+func (x *NodeStatusResponse) GetResources() *Resources {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
+// Resources is what a node's process may use of its machine.
+type Resources struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	MemoryLimit      uint64                 `protobuf:"varint,1,opt,name=memory_limit,json=memoryLimit,proto3" json:"memory_limit,omitempty"`   // bytes; 0: unknown
+	MemorySource     string                 `protobuf:"bytes,2,opt,name=memory_source,json=memorySource,proto3" json:"memory_source,omitempty"` // what sets that limit
+	EventLoops       int32                  `protobuf:"varint,3,opt,name=event_loops,json=eventLoops,proto3" json:"event_loops,omitempty"`
+	EventLoopsRemedy string                 `protobuf:"bytes,4,opt,name=event_loops_remedy,json=eventLoopsRemedy,proto3" json:"event_loops_remedy,omitempty"` // how to get one for each CPU; empty: there is one for each
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *Resources) Reset() {
+	*x = Resources{}
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Resources) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Resources) ProtoMessage() {}
+
+func (x *Resources) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Resources.ProtoReflect.Descriptor instead.
+func (*Resources) Descriptor() ([]byte, []int) {
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *Resources) GetMemoryLimit() uint64 {
+	if x != nil {
+		return x.MemoryLimit
+	}
+	return 0
+}
+
+func (x *Resources) GetMemorySource() string {
+	if x != nil {
+		return x.MemorySource
+	}
+	return ""
+}
+
+func (x *Resources) GetEventLoops() int32 {
+	if x != nil {
+		return x.EventLoops
+	}
+	return 0
+}
+
+func (x *Resources) GetEventLoopsRemedy() string {
+	if x != nil {
+		return x.EventLoopsRemedy
+	}
+	return ""
+}
+
 // CertificateStatus is the state of a certificate that listeners show to clients.
 type CertificateStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4540,7 +4616,7 @@ type CertificateStatus struct {
 
 func (x *CertificateStatus) Reset() {
 	*x = CertificateStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4552,7 +4628,7 @@ func (x *CertificateStatus) String() string {
 func (*CertificateStatus) ProtoMessage() {}
 
 func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[55]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4565,7 +4641,7 @@ func (x *CertificateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateStatus.ProtoReflect.Descriptor instead.
 func (*CertificateStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{55}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CertificateStatus) GetName() string {
@@ -4626,7 +4702,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4638,7 +4714,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[56]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4651,7 +4727,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{56}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ListCertificatesRequest) GetOwner() string {
@@ -4670,7 +4746,7 @@ type ListCertificatesResponse struct {
 
 func (x *ListCertificatesResponse) Reset() {
 	*x = ListCertificatesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4682,7 +4758,7 @@ func (x *ListCertificatesResponse) String() string {
 func (*ListCertificatesResponse) ProtoMessage() {}
 
 func (x *ListCertificatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[57]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4695,7 +4771,7 @@ func (x *ListCertificatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesResponse.ProtoReflect.Descriptor instead.
 func (*ListCertificatesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{57}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListCertificatesResponse) GetCertificates() []*CertificateStatus {
@@ -4715,7 +4791,7 @@ type RenewCertificateRequest struct {
 
 func (x *RenewCertificateRequest) Reset() {
 	*x = RenewCertificateRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4727,7 +4803,7 @@ func (x *RenewCertificateRequest) String() string {
 func (*RenewCertificateRequest) ProtoMessage() {}
 
 func (x *RenewCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[58]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4740,7 +4816,7 @@ func (x *RenewCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCertificateRequest.ProtoReflect.Descriptor instead.
 func (*RenewCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{58}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RenewCertificateRequest) GetName() string {
@@ -4765,7 +4841,7 @@ type RenewCertificateResponse struct {
 
 func (x *RenewCertificateResponse) Reset() {
 	*x = RenewCertificateResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4777,7 +4853,7 @@ func (x *RenewCertificateResponse) String() string {
 func (*RenewCertificateResponse) ProtoMessage() {}
 
 func (x *RenewCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[59]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4790,7 +4866,7 @@ func (x *RenewCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCertificateResponse.ProtoReflect.Descriptor instead.
 func (*RenewCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{59}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{60}
 }
 
 // SteeringStatus is whether packets that come to the wrong node are handed on.
@@ -4806,7 +4882,7 @@ type SteeringStatus struct {
 
 func (x *SteeringStatus) Reset() {
 	*x = SteeringStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4818,7 +4894,7 @@ func (x *SteeringStatus) String() string {
 func (*SteeringStatus) ProtoMessage() {}
 
 func (x *SteeringStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[60]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4831,7 +4907,7 @@ func (x *SteeringStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteeringStatus.ProtoReflect.Descriptor instead.
 func (*SteeringStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{60}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SteeringStatus) GetOn() bool {
@@ -4875,7 +4951,7 @@ type SteeringNode struct {
 
 func (x *SteeringNode) Reset() {
 	*x = SteeringNode{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4887,7 +4963,7 @@ func (x *SteeringNode) String() string {
 func (*SteeringNode) ProtoMessage() {}
 
 func (x *SteeringNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[61]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4900,7 +4976,7 @@ func (x *SteeringNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteeringNode.ProtoReflect.Descriptor instead.
 func (*SteeringNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{61}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SteeringNode) GetName() string {
@@ -4949,7 +5025,7 @@ type Reason struct {
 
 func (x *Reason) Reset() {
 	*x = Reason{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4961,7 +5037,7 @@ func (x *Reason) String() string {
 func (*Reason) ProtoMessage() {}
 
 func (x *Reason) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[62]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4974,7 +5050,7 @@ func (x *Reason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reason.ProtoReflect.Descriptor instead.
 func (*Reason) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{62}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Reason) GetCode() string {
@@ -5019,7 +5095,7 @@ type VIPStatus struct {
 
 func (x *VIPStatus) Reset() {
 	*x = VIPStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5031,7 +5107,7 @@ func (x *VIPStatus) String() string {
 func (*VIPStatus) ProtoMessage() {}
 
 func (x *VIPStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[63]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5044,7 +5120,7 @@ func (x *VIPStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VIPStatus.ProtoReflect.Descriptor instead.
 func (*VIPStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{63}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *VIPStatus) GetName() string {
@@ -5144,7 +5220,7 @@ type ARPStatus struct {
 
 func (x *ARPStatus) Reset() {
 	*x = ARPStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5156,7 +5232,7 @@ func (x *ARPStatus) String() string {
 func (*ARPStatus) ProtoMessage() {}
 
 func (x *ARPStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[64]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5169,7 +5245,7 @@ func (x *ARPStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ARPStatus.ProtoReflect.Descriptor instead.
 func (*ARPStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{64}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ARPStatus) GetHeld() bool {
@@ -5248,7 +5324,7 @@ type ARPAddress struct {
 
 func (x *ARPAddress) Reset() {
 	*x = ARPAddress{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5260,7 +5336,7 @@ func (x *ARPAddress) String() string {
 func (*ARPAddress) ProtoMessage() {}
 
 func (x *ARPAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[65]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5273,7 +5349,7 @@ func (x *ARPAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ARPAddress.ProtoReflect.Descriptor instead.
 func (*ARPAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{65}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ARPAddress) GetAddress() string {
@@ -5321,7 +5397,7 @@ type SessionStatus struct {
 
 func (x *SessionStatus) Reset() {
 	*x = SessionStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5333,7 +5409,7 @@ func (x *SessionStatus) String() string {
 func (*SessionStatus) ProtoMessage() {}
 
 func (x *SessionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[66]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5346,7 +5422,7 @@ func (x *SessionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStatus.ProtoReflect.Descriptor instead.
 func (*SessionStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{66}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SessionStatus) GetNeighbor() string {
@@ -5431,7 +5507,7 @@ type BFDStatus struct {
 
 func (x *BFDStatus) Reset() {
 	*x = BFDStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5443,7 +5519,7 @@ func (x *BFDStatus) String() string {
 func (*BFDStatus) ProtoMessage() {}
 
 func (x *BFDStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[67]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5456,7 +5532,7 @@ func (x *BFDStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BFDStatus.ProtoReflect.Descriptor instead.
 func (*BFDStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{67}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *BFDStatus) GetState() string {
@@ -5563,7 +5639,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5575,7 +5651,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[68]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5588,7 +5664,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{68}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Announcement) GetVip() string {
@@ -5707,7 +5783,7 @@ type RoutingRequest struct {
 
 func (x *RoutingRequest) Reset() {
 	*x = RoutingRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5719,7 +5795,7 @@ func (x *RoutingRequest) String() string {
 func (*RoutingRequest) ProtoMessage() {}
 
 func (x *RoutingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[69]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5732,7 +5808,7 @@ func (x *RoutingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutingRequest.ProtoReflect.Descriptor instead.
 func (*RoutingRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{69}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RoutingRequest) GetNode() string {
@@ -5787,7 +5863,7 @@ type RoutingResponse struct {
 
 func (x *RoutingResponse) Reset() {
 	*x = RoutingResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5799,7 +5875,7 @@ func (x *RoutingResponse) String() string {
 func (*RoutingResponse) ProtoMessage() {}
 
 func (x *RoutingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[70]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5812,7 +5888,7 @@ func (x *RoutingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutingResponse.ProtoReflect.Descriptor instead.
 func (*RoutingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{70}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RoutingResponse) GetNodes() []*NodeRoutingResponse {
@@ -5843,7 +5919,7 @@ type NodeRoutingResponse struct {
 
 func (x *NodeRoutingResponse) Reset() {
 	*x = NodeRoutingResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5855,7 +5931,7 @@ func (x *NodeRoutingResponse) String() string {
 func (*NodeRoutingResponse) ProtoMessage() {}
 
 func (x *NodeRoutingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[71]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5868,7 +5944,7 @@ func (x *NodeRoutingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRoutingResponse.ProtoReflect.Descriptor instead.
 func (*NodeRoutingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{71}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *NodeRoutingResponse) GetNode() string {
@@ -5919,7 +5995,7 @@ type BriefRouting struct {
 
 func (x *BriefRouting) Reset() {
 	*x = BriefRouting{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5931,7 +6007,7 @@ func (x *BriefRouting) String() string {
 func (*BriefRouting) ProtoMessage() {}
 
 func (x *BriefRouting) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[72]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5944,7 +6020,7 @@ func (x *BriefRouting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BriefRouting.ProtoReflect.Descriptor instead.
 func (*BriefRouting) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{72}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *BriefRouting) GetNeighbors() []string {
@@ -5977,7 +6053,7 @@ type Reasons struct {
 
 func (x *Reasons) Reset() {
 	*x = Reasons{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5989,7 +6065,7 @@ func (x *Reasons) String() string {
 func (*Reasons) ProtoMessage() {}
 
 func (x *Reasons) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[73]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6002,7 +6078,7 @@ func (x *Reasons) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reasons.ProtoReflect.Descriptor instead.
 func (*Reasons) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{73}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Reasons) GetReasons() []*Reason {
@@ -6026,7 +6102,7 @@ type AddressRoutes struct {
 
 func (x *AddressRoutes) Reset() {
 	*x = AddressRoutes{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6038,7 +6114,7 @@ func (x *AddressRoutes) String() string {
 func (*AddressRoutes) ProtoMessage() {}
 
 func (x *AddressRoutes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[74]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6051,7 +6127,7 @@ func (x *AddressRoutes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressRoutes.ProtoReflect.Descriptor instead.
 func (*AddressRoutes) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{74}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *AddressRoutes) GetVip() string {
@@ -6109,7 +6185,7 @@ type ListenerStatus struct {
 
 func (x *ListenerStatus) Reset() {
 	*x = ListenerStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6121,7 +6197,7 @@ func (x *ListenerStatus) String() string {
 func (*ListenerStatus) ProtoMessage() {}
 
 func (x *ListenerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[75]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6134,7 +6210,7 @@ func (x *ListenerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenerStatus.ProtoReflect.Descriptor instead.
 func (*ListenerStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{75}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ListenerStatus) GetName() string {
@@ -6232,7 +6308,7 @@ type PoolStatus struct {
 
 func (x *PoolStatus) Reset() {
 	*x = PoolStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6244,7 +6320,7 @@ func (x *PoolStatus) String() string {
 func (*PoolStatus) ProtoMessage() {}
 
 func (x *PoolStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[76]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6257,7 +6333,7 @@ func (x *PoolStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolStatus.ProtoReflect.Descriptor instead.
 func (*PoolStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{76}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *PoolStatus) GetName() string {
@@ -6314,7 +6390,7 @@ type ServerStatus struct {
 
 func (x *ServerStatus) Reset() {
 	*x = ServerStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6326,7 +6402,7 @@ func (x *ServerStatus) String() string {
 func (*ServerStatus) ProtoMessage() {}
 
 func (x *ServerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[77]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6339,7 +6415,7 @@ func (x *ServerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerStatus.ProtoReflect.Descriptor instead.
 func (*ServerStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{77}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ServerStatus) GetName() string {
@@ -6503,7 +6579,7 @@ type ServerAddress struct {
 
 func (x *ServerAddress) Reset() {
 	*x = ServerAddress{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6515,7 +6591,7 @@ func (x *ServerAddress) String() string {
 func (*ServerAddress) ProtoMessage() {}
 
 func (x *ServerAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[78]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6528,7 +6604,7 @@ func (x *ServerAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerAddress.ProtoReflect.Descriptor instead.
 func (*ServerAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{78}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ServerAddress) GetAddress() string {
@@ -6582,7 +6658,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6594,7 +6670,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[79]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6607,7 +6683,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{79}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ExplainRequest) GetVip() string {
@@ -6629,7 +6705,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6641,7 +6717,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[80]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6654,7 +6730,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{80}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ExplainResponse) GetNodes() []*NodeExplanation {
@@ -6700,7 +6776,7 @@ type NodeExplanation struct {
 
 func (x *NodeExplanation) Reset() {
 	*x = NodeExplanation{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6712,7 +6788,7 @@ func (x *NodeExplanation) String() string {
 func (*NodeExplanation) ProtoMessage() {}
 
 func (x *NodeExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[81]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6725,7 +6801,7 @@ func (x *NodeExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeExplanation.ProtoReflect.Descriptor instead.
 func (*NodeExplanation) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{81}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *NodeExplanation) GetNode() string {
@@ -6804,7 +6880,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6816,7 +6892,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[82]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6829,7 +6905,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{82}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Member) GetName() string {
@@ -6968,7 +7044,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6980,7 +7056,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[83]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6993,7 +7069,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{83}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *MembersRequest) GetProblems() bool {
@@ -7019,7 +7095,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7031,7 +7107,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[84]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7044,7 +7120,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{84}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -7063,7 +7139,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7075,7 +7151,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[85]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7088,7 +7164,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{85}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *CreateTokenRequest) GetTtl() *durationpb.Duration {
@@ -7109,7 +7185,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7121,7 +7197,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[86]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7134,7 +7210,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{86}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -7171,7 +7247,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7183,7 +7259,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[87]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7196,7 +7272,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{87}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RemoveMemberRequest) GetName() string {
@@ -7232,7 +7308,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7244,7 +7320,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[88]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7257,7 +7333,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{88}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RemoveMemberResponse) GetPending() string {
@@ -7282,7 +7358,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7294,7 +7370,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[89]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7307,7 +7383,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{89}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{90}
 }
 
 type ListOperatorsResponse struct {
@@ -7320,7 +7396,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7332,7 +7408,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[90]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7345,7 +7421,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{90}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ListOperatorsResponse) GetCertificates() []*OperatorCertificate {
@@ -7377,7 +7453,7 @@ type OperatorCertificate struct {
 
 func (x *OperatorCertificate) Reset() {
 	*x = OperatorCertificate{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7389,7 +7465,7 @@ func (x *OperatorCertificate) String() string {
 func (*OperatorCertificate) ProtoMessage() {}
 
 func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[91]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7402,7 +7478,7 @@ func (x *OperatorCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorCertificate.ProtoReflect.Descriptor instead.
 func (*OperatorCertificate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{91}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *OperatorCertificate) GetSerial() string {
@@ -7457,7 +7533,7 @@ type RevokeOperatorRequest struct {
 
 func (x *RevokeOperatorRequest) Reset() {
 	*x = RevokeOperatorRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7469,7 +7545,7 @@ func (x *RevokeOperatorRequest) String() string {
 func (*RevokeOperatorRequest) ProtoMessage() {}
 
 func (x *RevokeOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[92]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7482,7 +7558,7 @@ func (x *RevokeOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeOperatorRequest.ProtoReflect.Descriptor instead.
 func (*RevokeOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{92}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RevokeOperatorRequest) GetName() string {
@@ -7507,7 +7583,7 @@ type RevokeOperatorResponse struct {
 
 func (x *RevokeOperatorResponse) Reset() {
 	*x = RevokeOperatorResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7519,7 +7595,7 @@ func (x *RevokeOperatorResponse) String() string {
 func (*RevokeOperatorResponse) ProtoMessage() {}
 
 func (x *RevokeOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[93]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7532,7 +7608,7 @@ func (x *RevokeOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeOperatorResponse.ProtoReflect.Descriptor instead.
 func (*RevokeOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{93}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{94}
 }
 
 type SealRequest struct {
@@ -7545,7 +7621,7 @@ type SealRequest struct {
 
 func (x *SealRequest) Reset() {
 	*x = SealRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7557,7 +7633,7 @@ func (x *SealRequest) String() string {
 func (*SealRequest) ProtoMessage() {}
 
 func (x *SealRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[94]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7570,7 +7646,7 @@ func (x *SealRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealRequest.ProtoReflect.Descriptor instead.
 func (*SealRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{94}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *SealRequest) GetValue() string {
@@ -7596,7 +7672,7 @@ type SealResponse struct {
 
 func (x *SealResponse) Reset() {
 	*x = SealResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7608,7 +7684,7 @@ func (x *SealResponse) String() string {
 func (*SealResponse) ProtoMessage() {}
 
 func (x *SealResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[95]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7621,7 +7697,7 @@ func (x *SealResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealResponse.ProtoReflect.Descriptor instead.
 func (*SealResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{95}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *SealResponse) GetSealed() string {
@@ -7642,7 +7718,7 @@ type RotateRequest struct {
 
 func (x *RotateRequest) Reset() {
 	*x = RotateRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7654,7 +7730,7 @@ func (x *RotateRequest) String() string {
 func (*RotateRequest) ProtoMessage() {}
 
 func (x *RotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[96]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7667,7 +7743,7 @@ func (x *RotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRequest.ProtoReflect.Descriptor instead.
 func (*RotateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{96}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *RotateRequest) GetSecret() string {
@@ -7705,7 +7781,7 @@ type RotateResponse struct {
 
 func (x *RotateResponse) Reset() {
 	*x = RotateResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7717,7 +7793,7 @@ func (x *RotateResponse) String() string {
 func (*RotateResponse) ProtoMessage() {}
 
 func (x *RotateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[97]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7730,7 +7806,7 @@ func (x *RotateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateResponse.ProtoReflect.Descriptor instead.
 func (*RotateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{97}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *RotateResponse) GetId() string {
@@ -7779,7 +7855,7 @@ type RotationMember struct {
 
 func (x *RotationMember) Reset() {
 	*x = RotationMember{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7791,7 +7867,7 @@ func (x *RotationMember) String() string {
 func (*RotationMember) ProtoMessage() {}
 
 func (x *RotationMember) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[98]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7804,7 +7880,7 @@ func (x *RotationMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotationMember.ProtoReflect.Descriptor instead.
 func (*RotationMember) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{98}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *RotationMember) GetName() string {
@@ -7841,7 +7917,7 @@ type CreateAPITokenRequest struct {
 
 func (x *CreateAPITokenRequest) Reset() {
 	*x = CreateAPITokenRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7853,7 +7929,7 @@ func (x *CreateAPITokenRequest) String() string {
 func (*CreateAPITokenRequest) ProtoMessage() {}
 
 func (x *CreateAPITokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[99]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7866,7 +7942,7 @@ func (x *CreateAPITokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAPITokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateAPITokenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{99}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *CreateAPITokenRequest) GetRole() string {
@@ -7914,7 +7990,7 @@ type CreateAPITokenResponse struct {
 
 func (x *CreateAPITokenResponse) Reset() {
 	*x = CreateAPITokenResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7926,7 +8002,7 @@ func (x *CreateAPITokenResponse) String() string {
 func (*CreateAPITokenResponse) ProtoMessage() {}
 
 func (x *CreateAPITokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[100]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7939,7 +8015,7 @@ func (x *CreateAPITokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAPITokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateAPITokenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{100}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *CreateAPITokenResponse) GetToken() string {
@@ -7964,7 +8040,7 @@ type ListAPITokensRequest struct {
 
 func (x *ListAPITokensRequest) Reset() {
 	*x = ListAPITokensRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7976,7 +8052,7 @@ func (x *ListAPITokensRequest) String() string {
 func (*ListAPITokensRequest) ProtoMessage() {}
 
 func (x *ListAPITokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[101]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7989,7 +8065,7 @@ func (x *ListAPITokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAPITokensRequest.ProtoReflect.Descriptor instead.
 func (*ListAPITokensRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{101}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{102}
 }
 
 type ListAPITokensResponse struct {
@@ -8001,7 +8077,7 @@ type ListAPITokensResponse struct {
 
 func (x *ListAPITokensResponse) Reset() {
 	*x = ListAPITokensResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8013,7 +8089,7 @@ func (x *ListAPITokensResponse) String() string {
 func (*ListAPITokensResponse) ProtoMessage() {}
 
 func (x *ListAPITokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[102]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8026,7 +8102,7 @@ func (x *ListAPITokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAPITokensResponse.ProtoReflect.Descriptor instead.
 func (*ListAPITokensResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{102}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ListAPITokensResponse) GetTokens() []*APIToken {
@@ -8055,7 +8131,7 @@ type APIToken struct {
 
 func (x *APIToken) Reset() {
 	*x = APIToken{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8067,7 +8143,7 @@ func (x *APIToken) String() string {
 func (*APIToken) ProtoMessage() {}
 
 func (x *APIToken) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[103]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8080,7 +8156,7 @@ func (x *APIToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use APIToken.ProtoReflect.Descriptor instead.
 func (*APIToken) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{103}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *APIToken) GetName() string {
@@ -8162,7 +8238,7 @@ type RevokeAPITokenRequest struct {
 
 func (x *RevokeAPITokenRequest) Reset() {
 	*x = RevokeAPITokenRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8174,7 +8250,7 @@ func (x *RevokeAPITokenRequest) String() string {
 func (*RevokeAPITokenRequest) ProtoMessage() {}
 
 func (x *RevokeAPITokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[104]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8187,7 +8263,7 @@ func (x *RevokeAPITokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeAPITokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeAPITokenRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{104}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *RevokeAPITokenRequest) GetName() string {
@@ -8205,7 +8281,7 @@ type RevokeAPITokenResponse struct {
 
 func (x *RevokeAPITokenResponse) Reset() {
 	*x = RevokeAPITokenResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8217,7 +8293,7 @@ func (x *RevokeAPITokenResponse) String() string {
 func (*RevokeAPITokenResponse) ProtoMessage() {}
 
 func (x *RevokeAPITokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[105]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8230,7 +8306,7 @@ func (x *RevokeAPITokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeAPITokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeAPITokenResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{105}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{106}
 }
 
 type DrainRequest struct {
@@ -8245,7 +8321,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8257,7 +8333,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[106]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8270,7 +8346,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{106}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *DrainRequest) GetDeadline() *durationpb.Duration {
@@ -8316,7 +8392,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8328,7 +8404,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[107]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8341,7 +8417,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{107}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *DrainResponse) GetFinished() int32 {
@@ -8405,7 +8481,7 @@ type ExplainRemovalRequest struct {
 
 func (x *ExplainRemovalRequest) Reset() {
 	*x = ExplainRemovalRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8417,7 +8493,7 @@ func (x *ExplainRemovalRequest) String() string {
 func (*ExplainRemovalRequest) ProtoMessage() {}
 
 func (x *ExplainRemovalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[108]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8430,7 +8506,7 @@ func (x *ExplainRemovalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRemovalRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRemovalRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{108}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ExplainRemovalRequest) GetNode() string {
@@ -8467,7 +8543,7 @@ type ExplainRemovalResponse struct {
 
 func (x *ExplainRemovalResponse) Reset() {
 	*x = ExplainRemovalResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8479,7 +8555,7 @@ func (x *ExplainRemovalResponse) String() string {
 func (*ExplainRemovalResponse) ProtoMessage() {}
 
 func (x *ExplainRemovalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[109]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8492,7 +8568,7 @@ func (x *ExplainRemovalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRemovalResponse.ProtoReflect.Descriptor instead.
 func (*ExplainRemovalResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{109}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ExplainRemovalResponse) GetOutage() *Outage {
@@ -8526,7 +8602,7 @@ type UndrainRequest struct {
 
 func (x *UndrainRequest) Reset() {
 	*x = UndrainRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8538,7 +8614,7 @@ func (x *UndrainRequest) String() string {
 func (*UndrainRequest) ProtoMessage() {}
 
 func (x *UndrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[110]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8551,7 +8627,7 @@ func (x *UndrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndrainRequest.ProtoReflect.Descriptor instead.
 func (*UndrainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{110}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *UndrainRequest) GetOnlyTemporary() bool {
@@ -8577,7 +8653,7 @@ type UndrainResponse struct {
 
 func (x *UndrainResponse) Reset() {
 	*x = UndrainResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8589,7 +8665,7 @@ func (x *UndrainResponse) String() string {
 func (*UndrainResponse) ProtoMessage() {}
 
 func (x *UndrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[111]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8602,7 +8678,7 @@ func (x *UndrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndrainResponse.ProtoReflect.Descriptor instead.
 func (*UndrainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{111}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *UndrainResponse) GetSiteDrained() bool {
@@ -8622,7 +8698,7 @@ type DrainSiteRequest struct {
 
 func (x *DrainSiteRequest) Reset() {
 	*x = DrainSiteRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8634,7 +8710,7 @@ func (x *DrainSiteRequest) String() string {
 func (*DrainSiteRequest) ProtoMessage() {}
 
 func (x *DrainSiteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[112]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8647,7 +8723,7 @@ func (x *DrainSiteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainSiteRequest.ProtoReflect.Descriptor instead.
 func (*DrainSiteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{112}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *DrainSiteRequest) GetDeadline() *durationpb.Duration {
@@ -8679,7 +8755,7 @@ type DrainSiteResponse struct {
 
 func (x *DrainSiteResponse) Reset() {
 	*x = DrainSiteResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8691,7 +8767,7 @@ func (x *DrainSiteResponse) String() string {
 func (*DrainSiteResponse) ProtoMessage() {}
 
 func (x *DrainSiteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[113]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8704,7 +8780,7 @@ func (x *DrainSiteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainSiteResponse.ProtoReflect.Descriptor instead.
 func (*DrainSiteResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{113}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *DrainSiteResponse) GetMoved() bool {
@@ -8765,7 +8841,7 @@ type UndrainSiteRequest struct {
 
 func (x *UndrainSiteRequest) Reset() {
 	*x = UndrainSiteRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8777,7 +8853,7 @@ func (x *UndrainSiteRequest) String() string {
 func (*UndrainSiteRequest) ProtoMessage() {}
 
 func (x *UndrainSiteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[114]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8790,7 +8866,7 @@ func (x *UndrainSiteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndrainSiteRequest.ProtoReflect.Descriptor instead.
 func (*UndrainSiteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{114}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *UndrainSiteRequest) GetComment() string {
@@ -8809,7 +8885,7 @@ type UndrainSiteResponse struct {
 
 func (x *UndrainSiteResponse) Reset() {
 	*x = UndrainSiteResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8821,7 +8897,7 @@ func (x *UndrainSiteResponse) String() string {
 func (*UndrainSiteResponse) ProtoMessage() {}
 
 func (x *UndrainSiteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[115]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8834,7 +8910,7 @@ func (x *UndrainSiteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndrainSiteResponse.ProtoReflect.Descriptor instead.
 func (*UndrainSiteResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{115}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *UndrainSiteResponse) GetWasDrained() bool {
@@ -8855,7 +8931,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8867,7 +8943,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[116]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8880,7 +8956,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{116}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *RegisterRequest) GetName() string {
@@ -8912,7 +8988,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8924,7 +9000,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[117]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8937,7 +9013,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{117}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{118}
 }
 
 type ListServersRequest struct {
@@ -8955,7 +9031,7 @@ type ListServersRequest struct {
 
 func (x *ListServersRequest) Reset() {
 	*x = ListServersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8967,7 +9043,7 @@ func (x *ListServersRequest) String() string {
 func (*ListServersRequest) ProtoMessage() {}
 
 func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[118]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8980,7 +9056,7 @@ func (x *ListServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersRequest.ProtoReflect.Descriptor instead.
 func (*ListServersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{118}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ListServersRequest) GetPool() string {
@@ -9030,7 +9106,7 @@ type ListServersResponse struct {
 
 func (x *ListServersResponse) Reset() {
 	*x = ListServersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9042,7 +9118,7 @@ func (x *ListServersResponse) String() string {
 func (*ListServersResponse) ProtoMessage() {}
 
 func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[119]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9055,7 +9131,7 @@ func (x *ListServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServersResponse.ProtoReflect.Descriptor instead.
 func (*ListServersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{119}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ListServersResponse) GetServers() []*Server {
@@ -9107,7 +9183,7 @@ type Server struct {
 
 func (x *Server) Reset() {
 	*x = Server{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9119,7 +9195,7 @@ func (x *Server) String() string {
 func (*Server) ProtoMessage() {}
 
 func (x *Server) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[120]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9132,7 +9208,7 @@ func (x *Server) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Server.ProtoReflect.Descriptor instead.
 func (*Server) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{120}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Server) GetId() string {
@@ -9230,7 +9306,7 @@ type ServerOnNode struct {
 
 func (x *ServerOnNode) Reset() {
 	*x = ServerOnNode{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9242,7 +9318,7 @@ func (x *ServerOnNode) String() string {
 func (*ServerOnNode) ProtoMessage() {}
 
 func (x *ServerOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[121]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9255,7 +9331,7 @@ func (x *ServerOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerOnNode.ProtoReflect.Descriptor instead.
 func (*ServerOnNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{121}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ServerOnNode) GetNode() string {
@@ -9282,7 +9358,7 @@ type Unasked struct {
 
 func (x *Unasked) Reset() {
 	*x = Unasked{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9294,7 +9370,7 @@ func (x *Unasked) String() string {
 func (*Unasked) ProtoMessage() {}
 
 func (x *Unasked) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[122]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9307,7 +9383,7 @@ func (x *Unasked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unasked.ProtoReflect.Descriptor instead.
 func (*Unasked) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{122}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Unasked) GetNode() string {
@@ -9343,7 +9419,7 @@ type OperateServersRequest struct {
 
 func (x *OperateServersRequest) Reset() {
 	*x = OperateServersRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9355,7 +9431,7 @@ func (x *OperateServersRequest) String() string {
 func (*OperateServersRequest) ProtoMessage() {}
 
 func (x *OperateServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[123]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9368,7 +9444,7 @@ func (x *OperateServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperateServersRequest.ProtoReflect.Descriptor instead.
 func (*OperateServersRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{123}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *OperateServersRequest) GetServers() []string {
@@ -9462,7 +9538,7 @@ type OperateServersResponse struct {
 
 func (x *OperateServersResponse) Reset() {
 	*x = OperateServersResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9474,7 +9550,7 @@ func (x *OperateServersResponse) String() string {
 func (*OperateServersResponse) ProtoMessage() {}
 
 func (x *OperateServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[124]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9487,7 +9563,7 @@ func (x *OperateServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperateServersResponse.ProtoReflect.Descriptor instead.
 func (*OperateServersResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{124}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *OperateServersResponse) GetRevision() uint64 {
@@ -9543,7 +9619,7 @@ type UnhealthyServer struct {
 
 func (x *UnhealthyServer) Reset() {
 	*x = UnhealthyServer{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9555,7 +9631,7 @@ func (x *UnhealthyServer) String() string {
 func (*UnhealthyServer) ProtoMessage() {}
 
 func (x *UnhealthyServer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[125]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9568,7 +9644,7 @@ func (x *UnhealthyServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnhealthyServer.ProtoReflect.Descriptor instead.
 func (*UnhealthyServer) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{125}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *UnhealthyServer) GetServer() string {
@@ -9602,7 +9678,7 @@ type WaitAppliedRequest struct {
 
 func (x *WaitAppliedRequest) Reset() {
 	*x = WaitAppliedRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9614,7 +9690,7 @@ func (x *WaitAppliedRequest) String() string {
 func (*WaitAppliedRequest) ProtoMessage() {}
 
 func (x *WaitAppliedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[126]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9627,7 +9703,7 @@ func (x *WaitAppliedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitAppliedRequest.ProtoReflect.Descriptor instead.
 func (*WaitAppliedRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{126}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *WaitAppliedRequest) GetRevision() uint64 {
@@ -9656,7 +9732,7 @@ type ActiveClaim struct {
 
 func (x *ActiveClaim) Reset() {
 	*x = ActiveClaim{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9668,7 +9744,7 @@ func (x *ActiveClaim) String() string {
 func (*ActiveClaim) ProtoMessage() {}
 
 func (x *ActiveClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[127]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9681,7 +9757,7 @@ func (x *ActiveClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActiveClaim.ProtoReflect.Descriptor instead.
 func (*ActiveClaim) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{127}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ActiveClaim) GetRevision() uint64 {
@@ -9718,7 +9794,7 @@ type WaitAppliedResponse struct {
 
 func (x *WaitAppliedResponse) Reset() {
 	*x = WaitAppliedResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9730,7 +9806,7 @@ func (x *WaitAppliedResponse) String() string {
 func (*WaitAppliedResponse) ProtoMessage() {}
 
 func (x *WaitAppliedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[128]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9743,7 +9819,7 @@ func (x *WaitAppliedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitAppliedResponse.ProtoReflect.Descriptor instead.
 func (*WaitAppliedResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{128}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *WaitAppliedResponse) GetApplyError() string {
@@ -9790,7 +9866,7 @@ type SubmitRequest struct {
 
 func (x *SubmitRequest) Reset() {
 	*x = SubmitRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9802,7 +9878,7 @@ func (x *SubmitRequest) String() string {
 func (*SubmitRequest) ProtoMessage() {}
 
 func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[129]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9815,7 +9891,7 @@ func (x *SubmitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitRequest.ProtoReflect.Descriptor instead.
 func (*SubmitRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{129}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *SubmitRequest) GetCommand() []byte {
@@ -9835,7 +9911,7 @@ type SubmitResponse struct {
 
 func (x *SubmitResponse) Reset() {
 	*x = SubmitResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9847,7 +9923,7 @@ func (x *SubmitResponse) String() string {
 func (*SubmitResponse) ProtoMessage() {}
 
 func (x *SubmitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[130]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9860,7 +9936,7 @@ func (x *SubmitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitResponse.ProtoReflect.Descriptor instead.
 func (*SubmitResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{130}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *SubmitResponse) GetIndex() uint64 {
@@ -9885,7 +9961,7 @@ type BuildRequest struct {
 
 func (x *BuildRequest) Reset() {
 	*x = BuildRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9897,7 +9973,7 @@ func (x *BuildRequest) String() string {
 func (*BuildRequest) ProtoMessage() {}
 
 func (x *BuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[131]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9910,7 +9986,7 @@ func (x *BuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildRequest.ProtoReflect.Descriptor instead.
 func (*BuildRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{131}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{132}
 }
 
 type BuildResponse struct {
@@ -9922,7 +9998,7 @@ type BuildResponse struct {
 
 func (x *BuildResponse) Reset() {
 	*x = BuildResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9934,7 +10010,7 @@ func (x *BuildResponse) String() string {
 func (*BuildResponse) ProtoMessage() {}
 
 func (x *BuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[132]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9947,7 +10023,7 @@ func (x *BuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildResponse.ProtoReflect.Descriptor instead.
 func (*BuildResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{132}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *BuildResponse) GetReads() []string {
@@ -9967,7 +10043,7 @@ type StandingRequest struct {
 
 func (x *StandingRequest) Reset() {
 	*x = StandingRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9979,7 +10055,7 @@ func (x *StandingRequest) String() string {
 func (*StandingRequest) ProtoMessage() {}
 
 func (x *StandingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[133]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9992,7 +10068,7 @@ func (x *StandingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingRequest.ProtoReflect.Descriptor instead.
 func (*StandingRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{133}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *StandingRequest) GetTerm() uint64 {
@@ -10022,7 +10098,7 @@ type StandingResponse struct {
 
 func (x *StandingResponse) Reset() {
 	*x = StandingResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10034,7 +10110,7 @@ func (x *StandingResponse) String() string {
 func (*StandingResponse) ProtoMessage() {}
 
 func (x *StandingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[134]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10047,7 +10123,7 @@ func (x *StandingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandingResponse.ProtoReflect.Descriptor instead.
 func (*StandingResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{134}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *StandingResponse) GetLeftBehind() bool {
@@ -10081,7 +10157,7 @@ type KnownCertificates struct {
 
 func (x *KnownCertificates) Reset() {
 	*x = KnownCertificates{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10093,7 +10169,7 @@ func (x *KnownCertificates) String() string {
 func (*KnownCertificates) ProtoMessage() {}
 
 func (x *KnownCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[135]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10106,7 +10182,7 @@ func (x *KnownCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownCertificates.ProtoReflect.Descriptor instead.
 func (*KnownCertificates) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{135}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *KnownCertificates) GetNodes() map[string]string {
@@ -10131,7 +10207,7 @@ type ShareCertificatesRequest struct {
 
 func (x *ShareCertificatesRequest) Reset() {
 	*x = ShareCertificatesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10143,7 +10219,7 @@ func (x *ShareCertificatesRequest) String() string {
 func (*ShareCertificatesRequest) ProtoMessage() {}
 
 func (x *ShareCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[136]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10156,7 +10232,7 @@ func (x *ShareCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ShareCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{136}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{137}
 }
 
 type ShareCertificatesResponse struct {
@@ -10167,7 +10243,7 @@ type ShareCertificatesResponse struct {
 
 func (x *ShareCertificatesResponse) Reset() {
 	*x = ShareCertificatesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10179,7 +10255,7 @@ func (x *ShareCertificatesResponse) String() string {
 func (*ShareCertificatesResponse) ProtoMessage() {}
 
 func (x *ShareCertificatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[137]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10192,7 +10268,7 @@ func (x *ShareCertificatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareCertificatesResponse.ProtoReflect.Descriptor instead.
 func (*ShareCertificatesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{137}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{138}
 }
 
 type VouchRequest struct {
@@ -10206,7 +10282,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10218,7 +10294,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[138]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10231,7 +10307,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{138}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *VouchRequest) GetName() string {
@@ -10264,7 +10340,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10276,7 +10352,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[139]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10289,7 +10365,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{139}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *VouchResponse) GetMember() bool {
@@ -10310,7 +10386,7 @@ type ExpelRequest struct {
 
 func (x *ExpelRequest) Reset() {
 	*x = ExpelRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10322,7 +10398,7 @@ func (x *ExpelRequest) String() string {
 func (*ExpelRequest) ProtoMessage() {}
 
 func (x *ExpelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[140]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10335,7 +10411,7 @@ func (x *ExpelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpelRequest.ProtoReflect.Descriptor instead.
 func (*ExpelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{140}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ExpelRequest) GetName() string {
@@ -10368,7 +10444,7 @@ type ExpelResponse struct {
 
 func (x *ExpelResponse) Reset() {
 	*x = ExpelResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10380,7 +10456,7 @@ func (x *ExpelResponse) String() string {
 func (*ExpelResponse) ProtoMessage() {}
 
 func (x *ExpelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[141]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10393,7 +10469,7 @@ func (x *ExpelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpelResponse.ProtoReflect.Descriptor instead.
 func (*ExpelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{141}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ExpelResponse) GetVoteOnly() bool {
@@ -10417,7 +10493,7 @@ type DrillFault struct {
 
 func (x *DrillFault) Reset() {
 	*x = DrillFault{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10429,7 +10505,7 @@ func (x *DrillFault) String() string {
 func (*DrillFault) ProtoMessage() {}
 
 func (x *DrillFault) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[142]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10442,7 +10518,7 @@ func (x *DrillFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillFault.ProtoReflect.Descriptor instead.
 func (*DrillFault) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{142}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *DrillFault) GetKind() string {
@@ -10497,7 +10573,7 @@ type BeginDrillRequest struct {
 
 func (x *BeginDrillRequest) Reset() {
 	*x = BeginDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10509,7 +10585,7 @@ func (x *BeginDrillRequest) String() string {
 func (*BeginDrillRequest) ProtoMessage() {}
 
 func (x *BeginDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[143]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10522,7 +10598,7 @@ func (x *BeginDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginDrillRequest.ProtoReflect.Descriptor instead.
 func (*BeginDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{143}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *BeginDrillRequest) GetDrill() string {
@@ -10599,7 +10675,7 @@ type BeginDrillResponse struct {
 
 func (x *BeginDrillResponse) Reset() {
 	*x = BeginDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10611,7 +10687,7 @@ func (x *BeginDrillResponse) String() string {
 func (*BeginDrillResponse) ProtoMessage() {}
 
 func (x *BeginDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[144]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10624,7 +10700,7 @@ func (x *BeginDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginDrillResponse.ProtoReflect.Descriptor instead.
 func (*BeginDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{144}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *BeginDrillResponse) GetId() string {
@@ -10663,7 +10739,7 @@ type Guard struct {
 
 func (x *Guard) Reset() {
 	*x = Guard{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10675,7 +10751,7 @@ func (x *Guard) String() string {
 func (*Guard) ProtoMessage() {}
 
 func (x *Guard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[145]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10688,7 +10764,7 @@ func (x *Guard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guard.ProtoReflect.Descriptor instead.
 func (*Guard) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{145}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *Guard) GetCode() string {
@@ -10743,7 +10819,7 @@ type RenewDrillRequest struct {
 
 func (x *RenewDrillRequest) Reset() {
 	*x = RenewDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10755,7 +10831,7 @@ func (x *RenewDrillRequest) String() string {
 func (*RenewDrillRequest) ProtoMessage() {}
 
 func (x *RenewDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[146]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10768,7 +10844,7 @@ func (x *RenewDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDrillRequest.ProtoReflect.Descriptor instead.
 func (*RenewDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{146}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *RenewDrillRequest) GetId() string {
@@ -10794,7 +10870,7 @@ type RenewDrillResponse struct {
 
 func (x *RenewDrillResponse) Reset() {
 	*x = RenewDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10806,7 +10882,7 @@ func (x *RenewDrillResponse) String() string {
 func (*RenewDrillResponse) ProtoMessage() {}
 
 func (x *RenewDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[147]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10819,7 +10895,7 @@ func (x *RenewDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDrillResponse.ProtoReflect.Descriptor instead.
 func (*RenewDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{147}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *RenewDrillResponse) GetExpires() *timestamppb.Timestamp {
@@ -10838,7 +10914,7 @@ type EndDrillRequest struct {
 
 func (x *EndDrillRequest) Reset() {
 	*x = EndDrillRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10850,7 +10926,7 @@ func (x *EndDrillRequest) String() string {
 func (*EndDrillRequest) ProtoMessage() {}
 
 func (x *EndDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[148]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10863,7 +10939,7 @@ func (x *EndDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndDrillRequest.ProtoReflect.Descriptor instead.
 func (*EndDrillRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{148}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *EndDrillRequest) GetId() string {
@@ -10886,7 +10962,7 @@ type EndDrillResponse struct {
 
 func (x *EndDrillResponse) Reset() {
 	*x = EndDrillResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10898,7 +10974,7 @@ func (x *EndDrillResponse) String() string {
 func (*EndDrillResponse) ProtoMessage() {}
 
 func (x *EndDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[149]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10911,7 +10987,7 @@ func (x *EndDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndDrillResponse.ProtoReflect.Descriptor instead.
 func (*EndDrillResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{149}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *EndDrillResponse) GetDrill() string {
@@ -10960,7 +11036,7 @@ type InjectFaultRequest struct {
 
 func (x *InjectFaultRequest) Reset() {
 	*x = InjectFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10972,7 +11048,7 @@ func (x *InjectFaultRequest) String() string {
 func (*InjectFaultRequest) ProtoMessage() {}
 
 func (x *InjectFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[150]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10985,7 +11061,7 @@ func (x *InjectFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InjectFaultRequest.ProtoReflect.Descriptor instead.
 func (*InjectFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{150}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *InjectFaultRequest) GetDrill() string {
@@ -11020,7 +11096,7 @@ type RenewFaultRequest struct {
 
 func (x *RenewFaultRequest) Reset() {
 	*x = RenewFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11032,7 +11108,7 @@ func (x *RenewFaultRequest) String() string {
 func (*RenewFaultRequest) ProtoMessage() {}
 
 func (x *RenewFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[151]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11045,7 +11121,7 @@ func (x *RenewFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewFaultRequest.ProtoReflect.Descriptor instead.
 func (*RenewFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{151}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *RenewFaultRequest) GetDrill() string {
@@ -11079,7 +11155,7 @@ type RevertFaultRequest struct {
 
 func (x *RevertFaultRequest) Reset() {
 	*x = RevertFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11091,7 +11167,7 @@ func (x *RevertFaultRequest) String() string {
 func (*RevertFaultRequest) ProtoMessage() {}
 
 func (x *RevertFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[152]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11104,7 +11180,7 @@ func (x *RevertFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertFaultRequest.ProtoReflect.Descriptor instead.
 func (*RevertFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{152}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *RevertFaultRequest) GetDrill() string {
@@ -11130,7 +11206,7 @@ type ListFaultsRequest struct {
 
 func (x *ListFaultsRequest) Reset() {
 	*x = ListFaultsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11142,7 +11218,7 @@ func (x *ListFaultsRequest) String() string {
 func (*ListFaultsRequest) ProtoMessage() {}
 
 func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[153]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11155,7 +11231,7 @@ func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{153}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ListFaultsRequest) GetNode() string {
@@ -11179,7 +11255,7 @@ type ListFaultsResponse struct {
 
 func (x *ListFaultsResponse) Reset() {
 	*x = ListFaultsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11191,7 +11267,7 @@ func (x *ListFaultsResponse) String() string {
 func (*ListFaultsResponse) ProtoMessage() {}
 
 func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[154]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11204,7 +11280,7 @@ func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{154}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ListFaultsResponse) GetFaults() []*FaultStatus {
@@ -11272,7 +11348,7 @@ type FaultStatus struct {
 
 func (x *FaultStatus) Reset() {
 	*x = FaultStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11284,7 +11360,7 @@ func (x *FaultStatus) String() string {
 func (*FaultStatus) ProtoMessage() {}
 
 func (x *FaultStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[155]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11297,7 +11373,7 @@ func (x *FaultStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FaultStatus.ProtoReflect.Descriptor instead.
 func (*FaultStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{155}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *FaultStatus) GetNode() string {
@@ -11412,7 +11488,7 @@ type NodeFaultRequest struct {
 
 func (x *NodeFaultRequest) Reset() {
 	*x = NodeFaultRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11424,7 +11500,7 @@ func (x *NodeFaultRequest) String() string {
 func (*NodeFaultRequest) ProtoMessage() {}
 
 func (x *NodeFaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[156]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11437,7 +11513,7 @@ func (x *NodeFaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFaultRequest.ProtoReflect.Descriptor instead.
 func (*NodeFaultRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{156}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *NodeFaultRequest) GetInject() *InjectFaultRequest {
@@ -11488,7 +11564,7 @@ type DenyRequest struct {
 
 func (x *DenyRequest) Reset() {
 	*x = DenyRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11500,7 +11576,7 @@ func (x *DenyRequest) String() string {
 func (*DenyRequest) ProtoMessage() {}
 
 func (x *DenyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[157]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11513,7 +11589,7 @@ func (x *DenyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyRequest.ProtoReflect.Descriptor instead.
 func (*DenyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{157}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *DenyRequest) GetClients() []string {
@@ -11560,7 +11636,7 @@ type DenyResponse struct {
 
 func (x *DenyResponse) Reset() {
 	*x = DenyResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11572,7 +11648,7 @@ func (x *DenyResponse) String() string {
 func (*DenyResponse) ProtoMessage() {}
 
 func (x *DenyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[158]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11585,7 +11661,7 @@ func (x *DenyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyResponse.ProtoReflect.Descriptor instead.
 func (*DenyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{158}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *DenyResponse) GetDenials() []*Denial {
@@ -11604,7 +11680,7 @@ type AllowRequest struct {
 
 func (x *AllowRequest) Reset() {
 	*x = AllowRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11616,7 +11692,7 @@ func (x *AllowRequest) String() string {
 func (*AllowRequest) ProtoMessage() {}
 
 func (x *AllowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[159]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11629,7 +11705,7 @@ func (x *AllowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowRequest.ProtoReflect.Descriptor instead.
 func (*AllowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{159}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *AllowRequest) GetClients() []string {
@@ -11648,7 +11724,7 @@ type AllowResponse struct {
 
 func (x *AllowResponse) Reset() {
 	*x = AllowResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11660,7 +11736,7 @@ func (x *AllowResponse) String() string {
 func (*AllowResponse) ProtoMessage() {}
 
 func (x *AllowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[160]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11673,7 +11749,7 @@ func (x *AllowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowResponse.ProtoReflect.Descriptor instead.
 func (*AllowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{160}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *AllowResponse) GetEnded() []*Denial {
@@ -11691,7 +11767,7 @@ type ListDeniedRequest struct {
 
 func (x *ListDeniedRequest) Reset() {
 	*x = ListDeniedRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11703,7 +11779,7 @@ func (x *ListDeniedRequest) String() string {
 func (*ListDeniedRequest) ProtoMessage() {}
 
 func (x *ListDeniedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[161]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11716,7 +11792,7 @@ func (x *ListDeniedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeniedRequest.ProtoReflect.Descriptor instead.
 func (*ListDeniedRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{161}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{162}
 }
 
 type ListDeniedResponse struct {
@@ -11728,7 +11804,7 @@ type ListDeniedResponse struct {
 
 func (x *ListDeniedResponse) Reset() {
 	*x = ListDeniedResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11740,7 +11816,7 @@ func (x *ListDeniedResponse) String() string {
 func (*ListDeniedResponse) ProtoMessage() {}
 
 func (x *ListDeniedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[162]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11753,7 +11829,7 @@ func (x *ListDeniedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeniedResponse.ProtoReflect.Descriptor instead.
 func (*ListDeniedResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{162}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ListDeniedResponse) GetDenials() []*Denial {
@@ -11778,7 +11854,7 @@ type Denial struct {
 
 func (x *Denial) Reset() {
 	*x = Denial{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11790,7 +11866,7 @@ func (x *Denial) String() string {
 func (*Denial) ProtoMessage() {}
 
 func (x *Denial) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[163]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11803,7 +11879,7 @@ func (x *Denial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denial.ProtoReflect.Descriptor instead.
 func (*Denial) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{163}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *Denial) GetClients() string {
@@ -11864,7 +11940,7 @@ type ConnectionsRequest struct {
 
 func (x *ConnectionsRequest) Reset() {
 	*x = ConnectionsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11876,7 +11952,7 @@ func (x *ConnectionsRequest) String() string {
 func (*ConnectionsRequest) ProtoMessage() {}
 
 func (x *ConnectionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[164]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11889,7 +11965,7 @@ func (x *ConnectionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionsRequest.ProtoReflect.Descriptor instead.
 func (*ConnectionsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{164}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *ConnectionsRequest) GetClient() string {
@@ -11953,7 +12029,7 @@ type ConnectionsResponse struct {
 
 func (x *ConnectionsResponse) Reset() {
 	*x = ConnectionsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11965,7 +12041,7 @@ func (x *ConnectionsResponse) String() string {
 func (*ConnectionsResponse) ProtoMessage() {}
 
 func (x *ConnectionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[165]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11978,7 +12054,7 @@ func (x *ConnectionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionsResponse.ProtoReflect.Descriptor instead.
 func (*ConnectionsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{165}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ConnectionsResponse) GetConnections() []*Connection {
@@ -12036,7 +12112,7 @@ type Connection struct {
 
 func (x *Connection) Reset() {
 	*x = Connection{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12048,7 +12124,7 @@ func (x *Connection) String() string {
 func (*Connection) ProtoMessage() {}
 
 func (x *Connection) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[166]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12061,7 +12137,7 @@ func (x *Connection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Connection.ProtoReflect.Descriptor instead.
 func (*Connection) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{166}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *Connection) GetNode() string {
@@ -12196,7 +12272,7 @@ type UnlistedConnections struct {
 
 func (x *UnlistedConnections) Reset() {
 	*x = UnlistedConnections{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12208,7 +12284,7 @@ func (x *UnlistedConnections) String() string {
 func (*UnlistedConnections) ProtoMessage() {}
 
 func (x *UnlistedConnections) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[167]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12221,7 +12297,7 @@ func (x *UnlistedConnections) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlistedConnections.ProtoReflect.Descriptor instead.
 func (*UnlistedConnections) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{167}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *UnlistedConnections) GetNode() string {
@@ -12264,7 +12340,7 @@ type TopClientsRequest struct {
 
 func (x *TopClientsRequest) Reset() {
 	*x = TopClientsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12276,7 +12352,7 @@ func (x *TopClientsRequest) String() string {
 func (*TopClientsRequest) ProtoMessage() {}
 
 func (x *TopClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[168]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12289,7 +12365,7 @@ func (x *TopClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopClientsRequest.ProtoReflect.Descriptor instead.
 func (*TopClientsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{168}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *TopClientsRequest) GetNode() string {
@@ -12330,7 +12406,7 @@ type TopClientsResponse struct {
 
 func (x *TopClientsResponse) Reset() {
 	*x = TopClientsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12342,7 +12418,7 @@ func (x *TopClientsResponse) String() string {
 func (*TopClientsResponse) ProtoMessage() {}
 
 func (x *TopClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[169]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12355,7 +12431,7 @@ func (x *TopClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopClientsResponse.ProtoReflect.Descriptor instead.
 func (*TopClientsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{169}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *TopClientsResponse) GetClients() []*ClientLoad {
@@ -12381,7 +12457,7 @@ type NodeClientsResponse struct {
 
 func (x *NodeClientsResponse) Reset() {
 	*x = NodeClientsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12393,7 +12469,7 @@ func (x *NodeClientsResponse) String() string {
 func (*NodeClientsResponse) ProtoMessage() {}
 
 func (x *NodeClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[170]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12406,7 +12482,7 @@ func (x *NodeClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeClientsResponse.ProtoReflect.Descriptor instead.
 func (*NodeClientsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{170}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *NodeClientsResponse) GetClients() []*ClientLoad {
@@ -12431,7 +12507,7 @@ type ClientLoad struct {
 
 func (x *ClientLoad) Reset() {
 	*x = ClientLoad{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12443,7 +12519,7 @@ func (x *ClientLoad) String() string {
 func (*ClientLoad) ProtoMessage() {}
 
 func (x *ClientLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[171]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12456,7 +12532,7 @@ func (x *ClientLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientLoad.ProtoReflect.Descriptor instead.
 func (*ClientLoad) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{171}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ClientLoad) GetClient() string {
@@ -12522,7 +12598,7 @@ type ActivityRequest struct {
 
 func (x *ActivityRequest) Reset() {
 	*x = ActivityRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12534,7 +12610,7 @@ func (x *ActivityRequest) String() string {
 func (*ActivityRequest) ProtoMessage() {}
 
 func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[172]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12547,7 +12623,7 @@ func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityRequest.ProtoReflect.Descriptor instead.
 func (*ActivityRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{172}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *ActivityRequest) GetNode() string {
@@ -12624,7 +12700,7 @@ type ActivityResponse struct {
 
 func (x *ActivityResponse) Reset() {
 	*x = ActivityResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12636,7 +12712,7 @@ func (x *ActivityResponse) String() string {
 func (*ActivityResponse) ProtoMessage() {}
 
 func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[173]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12649,7 +12725,7 @@ func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityResponse.ProtoReflect.Descriptor instead.
 func (*ActivityResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{173}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *ActivityResponse) GetActivities() []*Activity {
@@ -12688,7 +12764,7 @@ type Activity struct {
 
 func (x *Activity) Reset() {
 	*x = Activity{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12700,7 +12776,7 @@ func (x *Activity) String() string {
 func (*Activity) ProtoMessage() {}
 
 func (x *Activity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[174]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12713,7 +12789,7 @@ func (x *Activity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Activity.ProtoReflect.Descriptor instead.
 func (*Activity) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{174}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *Activity) GetName() string {
@@ -12758,7 +12834,7 @@ type NodeFigures struct {
 
 func (x *NodeFigures) Reset() {
 	*x = NodeFigures{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12770,7 +12846,7 @@ func (x *NodeFigures) String() string {
 func (*NodeFigures) ProtoMessage() {}
 
 func (x *NodeFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[175]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12783,7 +12859,7 @@ func (x *NodeFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFigures.ProtoReflect.Descriptor instead.
 func (*NodeFigures) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{175}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *NodeFigures) GetNode() string {
@@ -12832,7 +12908,7 @@ type ActivityMoment struct {
 
 func (x *ActivityMoment) Reset() {
 	*x = ActivityMoment{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12844,7 +12920,7 @@ func (x *ActivityMoment) String() string {
 func (*ActivityMoment) ProtoMessage() {}
 
 func (x *ActivityMoment) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[176]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12857,7 +12933,7 @@ func (x *ActivityMoment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityMoment.ProtoReflect.Descriptor instead.
 func (*ActivityMoment) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{176}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *ActivityMoment) GetTime() *timestamppb.Timestamp {
@@ -12907,7 +12983,7 @@ type ActivityFigures struct {
 
 func (x *ActivityFigures) Reset() {
 	*x = ActivityFigures{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12919,7 +12995,7 @@ func (x *ActivityFigures) String() string {
 func (*ActivityFigures) ProtoMessage() {}
 
 func (x *ActivityFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[177]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12932,7 +13008,7 @@ func (x *ActivityFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityFigures.ProtoReflect.Descriptor instead.
 func (*ActivityFigures) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{177}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *ActivityFigures) GetRequests() float64 {
@@ -13024,7 +13100,7 @@ type NodeActivityResponse struct {
 
 func (x *NodeActivityResponse) Reset() {
 	*x = NodeActivityResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13036,7 +13112,7 @@ func (x *NodeActivityResponse) String() string {
 func (*NodeActivityResponse) ProtoMessage() {}
 
 func (x *NodeActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[178]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13049,7 +13125,7 @@ func (x *NodeActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivityResponse.ProtoReflect.Descriptor instead.
 func (*NodeActivityResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{178}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *NodeActivityResponse) GetLasted() *durationpb.Duration {
@@ -13090,7 +13166,7 @@ type ActivitySpan struct {
 
 func (x *ActivitySpan) Reset() {
 	*x = ActivitySpan{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13102,7 +13178,7 @@ func (x *ActivitySpan) String() string {
 func (*ActivitySpan) ProtoMessage() {}
 
 func (x *ActivitySpan) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[179]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13115,7 +13191,7 @@ func (x *ActivitySpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivitySpan.ProtoReflect.Descriptor instead.
 func (*ActivitySpan) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{179}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *ActivitySpan) GetTime() *timestamppb.Timestamp {
@@ -13147,7 +13223,7 @@ type NodeActivity struct {
 
 func (x *NodeActivity) Reset() {
 	*x = NodeActivity{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13159,7 +13235,7 @@ func (x *NodeActivity) String() string {
 func (*NodeActivity) ProtoMessage() {}
 
 func (x *NodeActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[180]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13172,7 +13248,7 @@ func (x *NodeActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivity.ProtoReflect.Descriptor instead.
 func (*NodeActivity) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{180}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *NodeActivity) GetName() string {
@@ -13240,7 +13316,7 @@ type ActivityCounts struct {
 
 func (x *ActivityCounts) Reset() {
 	*x = ActivityCounts{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13252,7 +13328,7 @@ func (x *ActivityCounts) String() string {
 func (*ActivityCounts) ProtoMessage() {}
 
 func (x *ActivityCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[181]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13265,7 +13341,7 @@ func (x *ActivityCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityCounts.ProtoReflect.Descriptor instead.
 func (*ActivityCounts) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{181}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *ActivityCounts) GetRequests() uint64 {
@@ -13334,7 +13410,7 @@ type ListCachesRequest struct {
 
 func (x *ListCachesRequest) Reset() {
 	*x = ListCachesRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13346,7 +13422,7 @@ func (x *ListCachesRequest) String() string {
 func (*ListCachesRequest) ProtoMessage() {}
 
 func (x *ListCachesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[182]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13359,7 +13435,7 @@ func (x *ListCachesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCachesRequest.ProtoReflect.Descriptor instead.
 func (*ListCachesRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{182}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *ListCachesRequest) GetNode() string {
@@ -13386,7 +13462,7 @@ type ListCachesResponse struct {
 
 func (x *ListCachesResponse) Reset() {
 	*x = ListCachesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13398,7 +13474,7 @@ func (x *ListCachesResponse) String() string {
 func (*ListCachesResponse) ProtoMessage() {}
 
 func (x *ListCachesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[183]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13411,7 +13487,7 @@ func (x *ListCachesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCachesResponse.ProtoReflect.Descriptor instead.
 func (*ListCachesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{183}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *ListCachesResponse) GetNodes() []*NodeCachesResponse {
@@ -13438,7 +13514,7 @@ type NodeCachesResponse struct {
 
 func (x *NodeCachesResponse) Reset() {
 	*x = NodeCachesResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13450,7 +13526,7 @@ func (x *NodeCachesResponse) String() string {
 func (*NodeCachesResponse) ProtoMessage() {}
 
 func (x *NodeCachesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[184]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13463,7 +13539,7 @@ func (x *NodeCachesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCachesResponse.ProtoReflect.Descriptor instead.
 func (*NodeCachesResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{184}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *NodeCachesResponse) GetNode() string {
@@ -13497,7 +13573,7 @@ type CacheStatus struct {
 
 func (x *CacheStatus) Reset() {
 	*x = CacheStatus{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13509,7 +13585,7 @@ func (x *CacheStatus) String() string {
 func (*CacheStatus) ProtoMessage() {}
 
 func (x *CacheStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[185]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13522,7 +13598,7 @@ func (x *CacheStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheStatus.ProtoReflect.Descriptor instead.
 func (*CacheStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{185}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *CacheStatus) GetListener() string {
@@ -13579,7 +13655,7 @@ type WAFReportRequest struct {
 
 func (x *WAFReportRequest) Reset() {
 	*x = WAFReportRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13591,7 +13667,7 @@ func (x *WAFReportRequest) String() string {
 func (*WAFReportRequest) ProtoMessage() {}
 
 func (x *WAFReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[186]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13604,7 +13680,7 @@ func (x *WAFReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFReportRequest.ProtoReflect.Descriptor instead.
 func (*WAFReportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{186}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *WAFReportRequest) GetNode() string {
@@ -13638,7 +13714,7 @@ type WAFReportResponse struct {
 
 func (x *WAFReportResponse) Reset() {
 	*x = WAFReportResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13650,7 +13726,7 @@ func (x *WAFReportResponse) String() string {
 func (*WAFReportResponse) ProtoMessage() {}
 
 func (x *WAFReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[187]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13663,7 +13739,7 @@ func (x *WAFReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFReportResponse.ProtoReflect.Descriptor instead.
 func (*WAFReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{187}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *WAFReportResponse) GetNodes() []*NodeWAFReportResponse {
@@ -13691,7 +13767,7 @@ type NodeWAFReportResponse struct {
 
 func (x *NodeWAFReportResponse) Reset() {
 	*x = NodeWAFReportResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13703,7 +13779,7 @@ func (x *NodeWAFReportResponse) String() string {
 func (*NodeWAFReportResponse) ProtoMessage() {}
 
 func (x *NodeWAFReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[188]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13716,7 +13792,7 @@ func (x *NodeWAFReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeWAFReportResponse.ProtoReflect.Descriptor instead.
 func (*NodeWAFReportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{188}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *NodeWAFReportResponse) GetNode() string {
@@ -13757,7 +13833,7 @@ type WAFFinding struct {
 
 func (x *WAFFinding) Reset() {
 	*x = WAFFinding{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13769,7 +13845,7 @@ func (x *WAFFinding) String() string {
 func (*WAFFinding) ProtoMessage() {}
 
 func (x *WAFFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[189]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13782,7 +13858,7 @@ func (x *WAFFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WAFFinding.ProtoReflect.Descriptor instead.
 func (*WAFFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{189}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *WAFFinding) GetListener() string {
@@ -13892,7 +13968,7 @@ type PurgeCacheRequest struct {
 
 func (x *PurgeCacheRequest) Reset() {
 	*x = PurgeCacheRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13904,7 +13980,7 @@ func (x *PurgeCacheRequest) String() string {
 func (*PurgeCacheRequest) ProtoMessage() {}
 
 func (x *PurgeCacheRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[190]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13917,7 +13993,7 @@ func (x *PurgeCacheRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeCacheRequest.ProtoReflect.Descriptor instead.
 func (*PurgeCacheRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{190}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *PurgeCacheRequest) GetListener() string {
@@ -13979,7 +14055,7 @@ type PurgeCacheResponse struct {
 
 func (x *PurgeCacheResponse) Reset() {
 	*x = PurgeCacheResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13991,7 +14067,7 @@ func (x *PurgeCacheResponse) String() string {
 func (*PurgeCacheResponse) ProtoMessage() {}
 
 func (x *PurgeCacheResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[191]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14004,7 +14080,7 @@ func (x *PurgeCacheResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeCacheResponse.ProtoReflect.Descriptor instead.
 func (*PurgeCacheResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{191}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *PurgeCacheResponse) GetNodes() []*NodePurgeResponse {
@@ -14032,7 +14108,7 @@ type NodePurgeResponse struct {
 
 func (x *NodePurgeResponse) Reset() {
 	*x = NodePurgeResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14044,7 +14120,7 @@ func (x *NodePurgeResponse) String() string {
 func (*NodePurgeResponse) ProtoMessage() {}
 
 func (x *NodePurgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[192]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14057,7 +14133,7 @@ func (x *NodePurgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePurgeResponse.ProtoReflect.Descriptor instead.
 func (*NodePurgeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{192}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *NodePurgeResponse) GetNode() string {
@@ -14099,7 +14175,7 @@ type ExplainPathRequest struct {
 
 func (x *ExplainPathRequest) Reset() {
 	*x = ExplainPathRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14111,7 +14187,7 @@ func (x *ExplainPathRequest) String() string {
 func (*ExplainPathRequest) ProtoMessage() {}
 
 func (x *ExplainPathRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[193]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14124,7 +14200,7 @@ func (x *ExplainPathRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPathRequest.ProtoReflect.Descriptor instead.
 func (*ExplainPathRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{193}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *ExplainPathRequest) GetUrl() string {
@@ -14186,7 +14262,7 @@ type ExplainPathResponse struct {
 
 func (x *ExplainPathResponse) Reset() {
 	*x = ExplainPathResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14198,7 +14274,7 @@ func (x *ExplainPathResponse) String() string {
 func (*ExplainPathResponse) ProtoMessage() {}
 
 func (x *ExplainPathResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[194]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14211,7 +14287,7 @@ func (x *ExplainPathResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPathResponse.ProtoReflect.Descriptor instead.
 func (*ExplainPathResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{194}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *ExplainPathResponse) GetNodes() []*PathExplanation {
@@ -14264,7 +14340,7 @@ type PathExplanation struct {
 
 func (x *PathExplanation) Reset() {
 	*x = PathExplanation{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14276,7 +14352,7 @@ func (x *PathExplanation) String() string {
 func (*PathExplanation) ProtoMessage() {}
 
 func (x *PathExplanation) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[195]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14289,7 +14365,7 @@ func (x *PathExplanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathExplanation.ProtoReflect.Descriptor instead.
 func (*PathExplanation) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{195}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *PathExplanation) GetNode() string {
@@ -14479,7 +14555,7 @@ type RouteLook struct {
 
 func (x *RouteLook) Reset() {
 	*x = RouteLook{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[196]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14491,7 +14567,7 @@ func (x *RouteLook) String() string {
 func (*RouteLook) ProtoMessage() {}
 
 func (x *RouteLook) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[196]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14504,7 +14580,7 @@ func (x *RouteLook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteLook.ProtoReflect.Descriptor instead.
 func (*RouteLook) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{196}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *RouteLook) GetRoute() string {
@@ -14541,7 +14617,7 @@ type StepLook struct {
 
 func (x *StepLook) Reset() {
 	*x = StepLook{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[197]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14553,7 +14629,7 @@ func (x *StepLook) String() string {
 func (*StepLook) ProtoMessage() {}
 
 func (x *StepLook) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[197]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14566,7 +14642,7 @@ func (x *StepLook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepLook.ProtoReflect.Descriptor instead.
 func (*StepLook) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{197}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *StepLook) GetStep() string {
@@ -14607,7 +14683,7 @@ type PathPool struct {
 
 func (x *PathPool) Reset() {
 	*x = PathPool{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[198]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14619,7 +14695,7 @@ func (x *PathPool) String() string {
 func (*PathPool) ProtoMessage() {}
 
 func (x *PathPool) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[198]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14632,7 +14708,7 @@ func (x *PathPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathPool.ProtoReflect.Descriptor instead.
 func (*PathPool) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{198}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *PathPool) GetPool() string {
@@ -14661,7 +14737,7 @@ type PathServer struct {
 
 func (x *PathServer) Reset() {
 	*x = PathServer{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[199]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14673,7 +14749,7 @@ func (x *PathServer) String() string {
 func (*PathServer) ProtoMessage() {}
 
 func (x *PathServer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[199]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14686,7 +14762,7 @@ func (x *PathServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathServer.ProtoReflect.Descriptor instead.
 func (*PathServer) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{199}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *PathServer) GetName() string {
@@ -14731,7 +14807,7 @@ type CompareRequestsRequest struct {
 
 func (x *CompareRequestsRequest) Reset() {
 	*x = CompareRequestsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[200]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14743,7 +14819,7 @@ func (x *CompareRequestsRequest) String() string {
 func (*CompareRequestsRequest) ProtoMessage() {}
 
 func (x *CompareRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[200]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14756,7 +14832,7 @@ func (x *CompareRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequestsRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{200}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *CompareRequestsRequest) GetFile() string {
@@ -14805,7 +14881,7 @@ type CompareRequestsResponse struct {
 
 func (x *CompareRequestsResponse) Reset() {
 	*x = CompareRequestsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[201]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14817,7 +14893,7 @@ func (x *CompareRequestsResponse) String() string {
 func (*CompareRequestsResponse) ProtoMessage() {}
 
 func (x *CompareRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[201]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14830,7 +14906,7 @@ func (x *CompareRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequestsResponse.ProtoReflect.Descriptor instead.
 func (*CompareRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{201}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *CompareRequestsResponse) GetMoves() []*RequestMove {
@@ -14872,7 +14948,7 @@ type RequestMove struct {
 
 func (x *RequestMove) Reset() {
 	*x = RequestMove{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[202]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14884,7 +14960,7 @@ func (x *RequestMove) String() string {
 func (*RequestMove) ProtoMessage() {}
 
 func (x *RequestMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[202]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14897,7 +14973,7 @@ func (x *RequestMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestMove.ProtoReflect.Descriptor instead.
 func (*RequestMove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{202}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *RequestMove) GetMethod() string {
@@ -14970,7 +15046,7 @@ type RequestDestination struct {
 
 func (x *RequestDestination) Reset() {
 	*x = RequestDestination{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[203]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14982,7 +15058,7 @@ func (x *RequestDestination) String() string {
 func (*RequestDestination) ProtoMessage() {}
 
 func (x *RequestDestination) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[203]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14995,7 +15071,7 @@ func (x *RequestDestination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestDestination.ProtoReflect.Descriptor instead.
 func (*RequestDestination) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{203}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *RequestDestination) GetListener() string {
@@ -15051,7 +15127,7 @@ type NodeRequestsRequest struct {
 
 func (x *NodeRequestsRequest) Reset() {
 	*x = NodeRequestsRequest{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[204]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15063,7 +15139,7 @@ func (x *NodeRequestsRequest) String() string {
 func (*NodeRequestsRequest) ProtoMessage() {}
 
 func (x *NodeRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[204]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15076,7 +15152,7 @@ func (x *NodeRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestsRequest.ProtoReflect.Descriptor instead.
 func (*NodeRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{204}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *NodeRequestsRequest) GetNode() string {
@@ -15110,7 +15186,7 @@ type NodeRequestsResponse struct {
 
 func (x *NodeRequestsResponse) Reset() {
 	*x = NodeRequestsResponse{}
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[205]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15122,7 +15198,7 @@ func (x *NodeRequestsResponse) String() string {
 func (*NodeRequestsResponse) ProtoMessage() {}
 
 func (x *NodeRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[205]
+	mi := &file_cluster_api_pharosv1_pharos_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15135,7 +15211,7 @@ func (x *NodeRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRequestsResponse.ProtoReflect.Descriptor instead.
 func (*NodeRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{205}
+	return file_cluster_api_pharosv1_pharos_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *NodeRequestsResponse) GetMoves() []*RequestMove {
@@ -15542,7 +15618,7 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\acomment\x18\v \x01(\tR\acomment\x12\x14\n" +
 	"\x05owner\x18\f \x01(\tR\x05owner\")\n" +
 	"\x11NodeStatusRequest\x12\x14\n" +
-	"\x05brief\x18\x01 \x01(\bR\x05brief\"\xfe\a\n" +
+	"\x05brief\x18\x01 \x01(\bR\x05brief\"\xb2\b\n" +
 	"\x12NodeStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x10software_version\x18\x02 \x01(\tR\x0fsoftwareVersion\x124\n" +
@@ -15571,7 +15647,14 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\aleaving\x18\x16 \x01(\bR\aleaving\x12\x1d\n" +
 	"\n" +
 	"site_drain\x18\x17 \x01(\tR\tsiteDrain\x12%\n" +
-	"\x0esite_lingering\x18\x18 \x01(\x03R\rsiteLingering\"\xf9\x01\n" +
+	"\x0esite_lingering\x18\x18 \x01(\x03R\rsiteLingering\x122\n" +
+	"\tresources\x18\x1e \x01(\v2\x14.pharos.v1.ResourcesR\tresources\"\xa2\x01\n" +
+	"\tResources\x12!\n" +
+	"\fmemory_limit\x18\x01 \x01(\x04R\vmemoryLimit\x12#\n" +
+	"\rmemory_source\x18\x02 \x01(\tR\fmemorySource\x12\x1f\n" +
+	"\vevent_loops\x18\x03 \x01(\x05R\n" +
+	"eventLoops\x12,\n" +
+	"\x12event_loops_remedy\x18\x04 \x01(\tR\x10eventLoopsRemedy\"\xf9\x01\n" +
 	"\x11CertificateStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x14\n" +
@@ -16541,623 +16624,622 @@ func file_cluster_api_pharosv1_pharos_proto_rawDescGZIP() []byte {
 	return file_cluster_api_pharosv1_pharos_proto_rawDescData
 }
 
-var (
-	file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 212)
-	file_cluster_api_pharosv1_pharos_proto_goTypes  = []any{
-		(*Fault)(nil),                     // 0: pharos.v1.Fault
-		(*Faults)(nil),                    // 1: pharos.v1.Faults
-		(*NotLeader)(nil),                 // 2: pharos.v1.NotLeader
-		(*Uncertain)(nil),                 // 3: pharos.v1.Uncertain
-		(*Outage)(nil),                    // 4: pharos.v1.Outage
-		(*ApplyRequest)(nil),              // 5: pharos.v1.ApplyRequest
-		(*BeginTrialRequest)(nil),         // 6: pharos.v1.BeginTrialRequest
-		(*BeginTrialResponse)(nil),        // 7: pharos.v1.BeginTrialResponse
-		(*EndTrialRequest)(nil),           // 8: pharos.v1.EndTrialRequest
-		(*EndTrialResponse)(nil),          // 9: pharos.v1.EndTrialResponse
-		(*GetTrialRequest)(nil),           // 10: pharos.v1.GetTrialRequest
-		(*GetTrialResponse)(nil),          // 11: pharos.v1.GetTrialResponse
-		(*Trial)(nil),                     // 12: pharos.v1.Trial
-		(*TrialFigure)(nil),               // 13: pharos.v1.TrialFigure
-		(*TrialMeasure)(nil),              // 14: pharos.v1.TrialMeasure
-		(*NodeTrialRequest)(nil),          // 15: pharos.v1.NodeTrialRequest
-		(*NodeTrialResponse)(nil),         // 16: pharos.v1.NodeTrialResponse
-		(*TrialCounts)(nil),               // 17: pharos.v1.TrialCounts
-		(*TrialBucket)(nil),               // 18: pharos.v1.TrialBucket
-		(*PoolServers)(nil),               // 19: pharos.v1.PoolServers
-		(*TrialTrouble)(nil),              // 20: pharos.v1.TrialTrouble
-		(*Change)(nil),                    // 21: pharos.v1.Change
-		(*ApplyResponse)(nil),             // 22: pharos.v1.ApplyResponse
-		(*NodeApplied)(nil),               // 23: pharos.v1.NodeApplied
-		(*SetRequest)(nil),                // 24: pharos.v1.SetRequest
-		(*GetRequest)(nil),                // 25: pharos.v1.GetRequest
-		(*BackupRequest)(nil),             // 26: pharos.v1.BackupRequest
-		(*BackupResponse)(nil),            // 27: pharos.v1.BackupResponse
-		(*HistoryRequest)(nil),            // 28: pharos.v1.HistoryRequest
-		(*HistoryResponse)(nil),           // 29: pharos.v1.HistoryResponse
-		(*HistoryRecord)(nil),             // 30: pharos.v1.HistoryRecord
-		(*AuditLogRequest)(nil),           // 31: pharos.v1.AuditLogRequest
-		(*AuditLogResponse)(nil),          // 32: pharos.v1.AuditLogResponse
-		(*AuditRecord)(nil),               // 33: pharos.v1.AuditRecord
-		(*NodeAuditRequest)(nil),          // 34: pharos.v1.NodeAuditRequest
-		(*NodeAuditResponse)(nil),         // 35: pharos.v1.NodeAuditResponse
-		(*LogsRequest)(nil),               // 36: pharos.v1.LogsRequest
-		(*LogsResponse)(nil),              // 37: pharos.v1.LogsResponse
-		(*LogGap)(nil),                    // 38: pharos.v1.LogGap
-		(*LogEntry)(nil),                  // 39: pharos.v1.LogEntry
-		(*NodeLogsResponse)(nil),          // 40: pharos.v1.NodeLogsResponse
-		(*GetResponse)(nil),               // 41: pharos.v1.GetResponse
-		(*StatusRequest)(nil),             // 42: pharos.v1.StatusRequest
-		(*StatusResponse)(nil),            // 43: pharos.v1.StatusResponse
-		(*KubernetesStatus)(nil),          // 44: pharos.v1.KubernetesStatus
-		(*GetRegistryRequest)(nil),        // 45: pharos.v1.GetRegistryRequest
-		(*RegistryStatus)(nil),            // 46: pharos.v1.RegistryStatus
-		(*RegistryPool)(nil),              // 47: pharos.v1.RegistryPool
-		(*PoolChange)(nil),                // 48: pharos.v1.PoolChange
-		(*AcceptRemovalRequest)(nil),      // 49: pharos.v1.AcceptRemovalRequest
-		(*AcceptRemovalResponse)(nil),     // 50: pharos.v1.AcceptRemovalResponse
-		(*WatchRequest)(nil),              // 51: pharos.v1.WatchRequest
-		(*Event)(nil),                     // 52: pharos.v1.Event
-		(*NodeStatusRequest)(nil),         // 53: pharos.v1.NodeStatusRequest
-		(*NodeStatusResponse)(nil),        // 54: pharos.v1.NodeStatusResponse
-		(*CertificateStatus)(nil),         // 55: pharos.v1.CertificateStatus
-		(*ListCertificatesRequest)(nil),   // 56: pharos.v1.ListCertificatesRequest
-		(*ListCertificatesResponse)(nil),  // 57: pharos.v1.ListCertificatesResponse
-		(*RenewCertificateRequest)(nil),   // 58: pharos.v1.RenewCertificateRequest
-		(*RenewCertificateResponse)(nil),  // 59: pharos.v1.RenewCertificateResponse
-		(*SteeringStatus)(nil),            // 60: pharos.v1.SteeringStatus
-		(*SteeringNode)(nil),              // 61: pharos.v1.SteeringNode
-		(*Reason)(nil),                    // 62: pharos.v1.Reason
-		(*VIPStatus)(nil),                 // 63: pharos.v1.VIPStatus
-		(*ARPStatus)(nil),                 // 64: pharos.v1.ARPStatus
-		(*ARPAddress)(nil),                // 65: pharos.v1.ARPAddress
-		(*SessionStatus)(nil),             // 66: pharos.v1.SessionStatus
-		(*BFDStatus)(nil),                 // 67: pharos.v1.BFDStatus
-		(*Announcement)(nil),              // 68: pharos.v1.Announcement
-		(*RoutingRequest)(nil),            // 69: pharos.v1.RoutingRequest
-		(*RoutingResponse)(nil),           // 70: pharos.v1.RoutingResponse
-		(*NodeRoutingResponse)(nil),       // 71: pharos.v1.NodeRoutingResponse
-		(*BriefRouting)(nil),              // 72: pharos.v1.BriefRouting
-		(*Reasons)(nil),                   // 73: pharos.v1.Reasons
-		(*AddressRoutes)(nil),             // 74: pharos.v1.AddressRoutes
-		(*ListenerStatus)(nil),            // 75: pharos.v1.ListenerStatus
-		(*PoolStatus)(nil),                // 76: pharos.v1.PoolStatus
-		(*ServerStatus)(nil),              // 77: pharos.v1.ServerStatus
-		(*ServerAddress)(nil),             // 78: pharos.v1.ServerAddress
-		(*ExplainRequest)(nil),            // 79: pharos.v1.ExplainRequest
-		(*ExplainResponse)(nil),           // 80: pharos.v1.ExplainResponse
-		(*NodeExplanation)(nil),           // 81: pharos.v1.NodeExplanation
-		(*Member)(nil),                    // 82: pharos.v1.Member
-		(*MembersRequest)(nil),            // 83: pharos.v1.MembersRequest
-		(*MembersResponse)(nil),           // 84: pharos.v1.MembersResponse
-		(*CreateTokenRequest)(nil),        // 85: pharos.v1.CreateTokenRequest
-		(*CreateTokenResponse)(nil),       // 86: pharos.v1.CreateTokenResponse
-		(*RemoveMemberRequest)(nil),       // 87: pharos.v1.RemoveMemberRequest
-		(*RemoveMemberResponse)(nil),      // 88: pharos.v1.RemoveMemberResponse
-		(*ListOperatorsRequest)(nil),      // 89: pharos.v1.ListOperatorsRequest
-		(*ListOperatorsResponse)(nil),     // 90: pharos.v1.ListOperatorsResponse
-		(*OperatorCertificate)(nil),       // 91: pharos.v1.OperatorCertificate
-		(*RevokeOperatorRequest)(nil),     // 92: pharos.v1.RevokeOperatorRequest
-		(*RevokeOperatorResponse)(nil),    // 93: pharos.v1.RevokeOperatorResponse
-		(*SealRequest)(nil),               // 94: pharos.v1.SealRequest
-		(*SealResponse)(nil),              // 95: pharos.v1.SealResponse
-		(*RotateRequest)(nil),             // 96: pharos.v1.RotateRequest
-		(*RotateResponse)(nil),            // 97: pharos.v1.RotateResponse
-		(*RotationMember)(nil),            // 98: pharos.v1.RotationMember
-		(*CreateAPITokenRequest)(nil),     // 99: pharos.v1.CreateAPITokenRequest
-		(*CreateAPITokenResponse)(nil),    // 100: pharos.v1.CreateAPITokenResponse
-		(*ListAPITokensRequest)(nil),      // 101: pharos.v1.ListAPITokensRequest
-		(*ListAPITokensResponse)(nil),     // 102: pharos.v1.ListAPITokensResponse
-		(*APIToken)(nil),                  // 103: pharos.v1.APIToken
-		(*RevokeAPITokenRequest)(nil),     // 104: pharos.v1.RevokeAPITokenRequest
-		(*RevokeAPITokenResponse)(nil),    // 105: pharos.v1.RevokeAPITokenResponse
-		(*DrainRequest)(nil),              // 106: pharos.v1.DrainRequest
-		(*DrainResponse)(nil),             // 107: pharos.v1.DrainResponse
-		(*ExplainRemovalRequest)(nil),     // 108: pharos.v1.ExplainRemovalRequest
-		(*ExplainRemovalResponse)(nil),    // 109: pharos.v1.ExplainRemovalResponse
-		(*UndrainRequest)(nil),            // 110: pharos.v1.UndrainRequest
-		(*UndrainResponse)(nil),           // 111: pharos.v1.UndrainResponse
-		(*DrainSiteRequest)(nil),          // 112: pharos.v1.DrainSiteRequest
-		(*DrainSiteResponse)(nil),         // 113: pharos.v1.DrainSiteResponse
-		(*UndrainSiteRequest)(nil),        // 114: pharos.v1.UndrainSiteRequest
-		(*UndrainSiteResponse)(nil),       // 115: pharos.v1.UndrainSiteResponse
-		(*RegisterRequest)(nil),           // 116: pharos.v1.RegisterRequest
-		(*RegisterResponse)(nil),          // 117: pharos.v1.RegisterResponse
-		(*ListServersRequest)(nil),        // 118: pharos.v1.ListServersRequest
-		(*ListServersResponse)(nil),       // 119: pharos.v1.ListServersResponse
-		(*Server)(nil),                    // 120: pharos.v1.Server
-		(*ServerOnNode)(nil),              // 121: pharos.v1.ServerOnNode
-		(*Unasked)(nil),                   // 122: pharos.v1.Unasked
-		(*OperateServersRequest)(nil),     // 123: pharos.v1.OperateServersRequest
-		(*OperateServersResponse)(nil),    // 124: pharos.v1.OperateServersResponse
-		(*UnhealthyServer)(nil),           // 125: pharos.v1.UnhealthyServer
-		(*WaitAppliedRequest)(nil),        // 126: pharos.v1.WaitAppliedRequest
-		(*ActiveClaim)(nil),               // 127: pharos.v1.ActiveClaim
-		(*WaitAppliedResponse)(nil),       // 128: pharos.v1.WaitAppliedResponse
-		(*SubmitRequest)(nil),             // 129: pharos.v1.SubmitRequest
-		(*SubmitResponse)(nil),            // 130: pharos.v1.SubmitResponse
-		(*BuildRequest)(nil),              // 131: pharos.v1.BuildRequest
-		(*BuildResponse)(nil),             // 132: pharos.v1.BuildResponse
-		(*StandingRequest)(nil),           // 133: pharos.v1.StandingRequest
-		(*StandingResponse)(nil),          // 134: pharos.v1.StandingResponse
-		(*KnownCertificates)(nil),         // 135: pharos.v1.KnownCertificates
-		(*ShareCertificatesRequest)(nil),  // 136: pharos.v1.ShareCertificatesRequest
-		(*ShareCertificatesResponse)(nil), // 137: pharos.v1.ShareCertificatesResponse
-		(*VouchRequest)(nil),              // 138: pharos.v1.VouchRequest
-		(*VouchResponse)(nil),             // 139: pharos.v1.VouchResponse
-		(*ExpelRequest)(nil),              // 140: pharos.v1.ExpelRequest
-		(*ExpelResponse)(nil),             // 141: pharos.v1.ExpelResponse
-		(*DrillFault)(nil),                // 142: pharos.v1.DrillFault
-		(*BeginDrillRequest)(nil),         // 143: pharos.v1.BeginDrillRequest
-		(*BeginDrillResponse)(nil),        // 144: pharos.v1.BeginDrillResponse
-		(*Guard)(nil),                     // 145: pharos.v1.Guard
-		(*RenewDrillRequest)(nil),         // 146: pharos.v1.RenewDrillRequest
-		(*RenewDrillResponse)(nil),        // 147: pharos.v1.RenewDrillResponse
-		(*EndDrillRequest)(nil),           // 148: pharos.v1.EndDrillRequest
-		(*EndDrillResponse)(nil),          // 149: pharos.v1.EndDrillResponse
-		(*InjectFaultRequest)(nil),        // 150: pharos.v1.InjectFaultRequest
-		(*RenewFaultRequest)(nil),         // 151: pharos.v1.RenewFaultRequest
-		(*RevertFaultRequest)(nil),        // 152: pharos.v1.RevertFaultRequest
-		(*ListFaultsRequest)(nil),         // 153: pharos.v1.ListFaultsRequest
-		(*ListFaultsResponse)(nil),        // 154: pharos.v1.ListFaultsResponse
-		(*FaultStatus)(nil),               // 155: pharos.v1.FaultStatus
-		(*NodeFaultRequest)(nil),          // 156: pharos.v1.NodeFaultRequest
-		(*DenyRequest)(nil),               // 157: pharos.v1.DenyRequest
-		(*DenyResponse)(nil),              // 158: pharos.v1.DenyResponse
-		(*AllowRequest)(nil),              // 159: pharos.v1.AllowRequest
-		(*AllowResponse)(nil),             // 160: pharos.v1.AllowResponse
-		(*ListDeniedRequest)(nil),         // 161: pharos.v1.ListDeniedRequest
-		(*ListDeniedResponse)(nil),        // 162: pharos.v1.ListDeniedResponse
-		(*Denial)(nil),                    // 163: pharos.v1.Denial
-		(*ConnectionsRequest)(nil),        // 164: pharos.v1.ConnectionsRequest
-		(*ConnectionsResponse)(nil),       // 165: pharos.v1.ConnectionsResponse
-		(*Connection)(nil),                // 166: pharos.v1.Connection
-		(*UnlistedConnections)(nil),       // 167: pharos.v1.UnlistedConnections
-		(*TopClientsRequest)(nil),         // 168: pharos.v1.TopClientsRequest
-		(*TopClientsResponse)(nil),        // 169: pharos.v1.TopClientsResponse
-		(*NodeClientsResponse)(nil),       // 170: pharos.v1.NodeClientsResponse
-		(*ClientLoad)(nil),                // 171: pharos.v1.ClientLoad
-		(*ActivityRequest)(nil),           // 172: pharos.v1.ActivityRequest
-		(*ActivityResponse)(nil),          // 173: pharos.v1.ActivityResponse
-		(*Activity)(nil),                  // 174: pharos.v1.Activity
-		(*NodeFigures)(nil),               // 175: pharos.v1.NodeFigures
-		(*ActivityMoment)(nil),            // 176: pharos.v1.ActivityMoment
-		(*ActivityFigures)(nil),           // 177: pharos.v1.ActivityFigures
-		(*NodeActivityResponse)(nil),      // 178: pharos.v1.NodeActivityResponse
-		(*ActivitySpan)(nil),              // 179: pharos.v1.ActivitySpan
-		(*NodeActivity)(nil),              // 180: pharos.v1.NodeActivity
-		(*ActivityCounts)(nil),            // 181: pharos.v1.ActivityCounts
-		(*ListCachesRequest)(nil),         // 182: pharos.v1.ListCachesRequest
-		(*ListCachesResponse)(nil),        // 183: pharos.v1.ListCachesResponse
-		(*NodeCachesResponse)(nil),        // 184: pharos.v1.NodeCachesResponse
-		(*CacheStatus)(nil),               // 185: pharos.v1.CacheStatus
-		(*WAFReportRequest)(nil),          // 186: pharos.v1.WAFReportRequest
-		(*WAFReportResponse)(nil),         // 187: pharos.v1.WAFReportResponse
-		(*NodeWAFReportResponse)(nil),     // 188: pharos.v1.NodeWAFReportResponse
-		(*WAFFinding)(nil),                // 189: pharos.v1.WAFFinding
-		(*PurgeCacheRequest)(nil),         // 190: pharos.v1.PurgeCacheRequest
-		(*PurgeCacheResponse)(nil),        // 191: pharos.v1.PurgeCacheResponse
-		(*NodePurgeResponse)(nil),         // 192: pharos.v1.NodePurgeResponse
-		(*ExplainPathRequest)(nil),        // 193: pharos.v1.ExplainPathRequest
-		(*ExplainPathResponse)(nil),       // 194: pharos.v1.ExplainPathResponse
-		(*PathExplanation)(nil),           // 195: pharos.v1.PathExplanation
-		(*RouteLook)(nil),                 // 196: pharos.v1.RouteLook
-		(*StepLook)(nil),                  // 197: pharos.v1.StepLook
-		(*PathPool)(nil),                  // 198: pharos.v1.PathPool
-		(*PathServer)(nil),                // 199: pharos.v1.PathServer
-		(*CompareRequestsRequest)(nil),    // 200: pharos.v1.CompareRequestsRequest
-		(*CompareRequestsResponse)(nil),   // 201: pharos.v1.CompareRequestsResponse
-		(*RequestMove)(nil),               // 202: pharos.v1.RequestMove
-		(*RequestDestination)(nil),        // 203: pharos.v1.RequestDestination
-		(*NodeRequestsRequest)(nil),       // 204: pharos.v1.NodeRequestsRequest
-		(*NodeRequestsResponse)(nil),      // 205: pharos.v1.NodeRequestsResponse
-		nil,                               // 206: pharos.v1.NodeAuditRequest.AfterEntry
-		nil,                               // 207: pharos.v1.NodeAuditResponse.LastEntry
-		nil,                               // 208: pharos.v1.NodeAuditResponse.LinesEntry
-		nil,                               // 209: pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
-		nil,                               // 210: pharos.v1.WaitAppliedResponse.ListenerErrorsEntry
-		nil,                               // 211: pharos.v1.KnownCertificates.NodesEntry
-		(*durationpb.Duration)(nil),       // 212: google.protobuf.Duration
-		(*timestamppb.Timestamp)(nil),     // 213: google.protobuf.Timestamp
-	}
-)
-
+var file_cluster_api_pharosv1_pharos_proto_msgTypes = make([]protoimpl.MessageInfo, 213)
+var file_cluster_api_pharosv1_pharos_proto_goTypes = []any{
+	(*Fault)(nil),                     // 0: pharos.v1.Fault
+	(*Faults)(nil),                    // 1: pharos.v1.Faults
+	(*NotLeader)(nil),                 // 2: pharos.v1.NotLeader
+	(*Uncertain)(nil),                 // 3: pharos.v1.Uncertain
+	(*Outage)(nil),                    // 4: pharos.v1.Outage
+	(*ApplyRequest)(nil),              // 5: pharos.v1.ApplyRequest
+	(*BeginTrialRequest)(nil),         // 6: pharos.v1.BeginTrialRequest
+	(*BeginTrialResponse)(nil),        // 7: pharos.v1.BeginTrialResponse
+	(*EndTrialRequest)(nil),           // 8: pharos.v1.EndTrialRequest
+	(*EndTrialResponse)(nil),          // 9: pharos.v1.EndTrialResponse
+	(*GetTrialRequest)(nil),           // 10: pharos.v1.GetTrialRequest
+	(*GetTrialResponse)(nil),          // 11: pharos.v1.GetTrialResponse
+	(*Trial)(nil),                     // 12: pharos.v1.Trial
+	(*TrialFigure)(nil),               // 13: pharos.v1.TrialFigure
+	(*TrialMeasure)(nil),              // 14: pharos.v1.TrialMeasure
+	(*NodeTrialRequest)(nil),          // 15: pharos.v1.NodeTrialRequest
+	(*NodeTrialResponse)(nil),         // 16: pharos.v1.NodeTrialResponse
+	(*TrialCounts)(nil),               // 17: pharos.v1.TrialCounts
+	(*TrialBucket)(nil),               // 18: pharos.v1.TrialBucket
+	(*PoolServers)(nil),               // 19: pharos.v1.PoolServers
+	(*TrialTrouble)(nil),              // 20: pharos.v1.TrialTrouble
+	(*Change)(nil),                    // 21: pharos.v1.Change
+	(*ApplyResponse)(nil),             // 22: pharos.v1.ApplyResponse
+	(*NodeApplied)(nil),               // 23: pharos.v1.NodeApplied
+	(*SetRequest)(nil),                // 24: pharos.v1.SetRequest
+	(*GetRequest)(nil),                // 25: pharos.v1.GetRequest
+	(*BackupRequest)(nil),             // 26: pharos.v1.BackupRequest
+	(*BackupResponse)(nil),            // 27: pharos.v1.BackupResponse
+	(*HistoryRequest)(nil),            // 28: pharos.v1.HistoryRequest
+	(*HistoryResponse)(nil),           // 29: pharos.v1.HistoryResponse
+	(*HistoryRecord)(nil),             // 30: pharos.v1.HistoryRecord
+	(*AuditLogRequest)(nil),           // 31: pharos.v1.AuditLogRequest
+	(*AuditLogResponse)(nil),          // 32: pharos.v1.AuditLogResponse
+	(*AuditRecord)(nil),               // 33: pharos.v1.AuditRecord
+	(*NodeAuditRequest)(nil),          // 34: pharos.v1.NodeAuditRequest
+	(*NodeAuditResponse)(nil),         // 35: pharos.v1.NodeAuditResponse
+	(*LogsRequest)(nil),               // 36: pharos.v1.LogsRequest
+	(*LogsResponse)(nil),              // 37: pharos.v1.LogsResponse
+	(*LogGap)(nil),                    // 38: pharos.v1.LogGap
+	(*LogEntry)(nil),                  // 39: pharos.v1.LogEntry
+	(*NodeLogsResponse)(nil),          // 40: pharos.v1.NodeLogsResponse
+	(*GetResponse)(nil),               // 41: pharos.v1.GetResponse
+	(*StatusRequest)(nil),             // 42: pharos.v1.StatusRequest
+	(*StatusResponse)(nil),            // 43: pharos.v1.StatusResponse
+	(*KubernetesStatus)(nil),          // 44: pharos.v1.KubernetesStatus
+	(*GetRegistryRequest)(nil),        // 45: pharos.v1.GetRegistryRequest
+	(*RegistryStatus)(nil),            // 46: pharos.v1.RegistryStatus
+	(*RegistryPool)(nil),              // 47: pharos.v1.RegistryPool
+	(*PoolChange)(nil),                // 48: pharos.v1.PoolChange
+	(*AcceptRemovalRequest)(nil),      // 49: pharos.v1.AcceptRemovalRequest
+	(*AcceptRemovalResponse)(nil),     // 50: pharos.v1.AcceptRemovalResponse
+	(*WatchRequest)(nil),              // 51: pharos.v1.WatchRequest
+	(*Event)(nil),                     // 52: pharos.v1.Event
+	(*NodeStatusRequest)(nil),         // 53: pharos.v1.NodeStatusRequest
+	(*NodeStatusResponse)(nil),        // 54: pharos.v1.NodeStatusResponse
+	(*Resources)(nil),                 // 55: pharos.v1.Resources
+	(*CertificateStatus)(nil),         // 56: pharos.v1.CertificateStatus
+	(*ListCertificatesRequest)(nil),   // 57: pharos.v1.ListCertificatesRequest
+	(*ListCertificatesResponse)(nil),  // 58: pharos.v1.ListCertificatesResponse
+	(*RenewCertificateRequest)(nil),   // 59: pharos.v1.RenewCertificateRequest
+	(*RenewCertificateResponse)(nil),  // 60: pharos.v1.RenewCertificateResponse
+	(*SteeringStatus)(nil),            // 61: pharos.v1.SteeringStatus
+	(*SteeringNode)(nil),              // 62: pharos.v1.SteeringNode
+	(*Reason)(nil),                    // 63: pharos.v1.Reason
+	(*VIPStatus)(nil),                 // 64: pharos.v1.VIPStatus
+	(*ARPStatus)(nil),                 // 65: pharos.v1.ARPStatus
+	(*ARPAddress)(nil),                // 66: pharos.v1.ARPAddress
+	(*SessionStatus)(nil),             // 67: pharos.v1.SessionStatus
+	(*BFDStatus)(nil),                 // 68: pharos.v1.BFDStatus
+	(*Announcement)(nil),              // 69: pharos.v1.Announcement
+	(*RoutingRequest)(nil),            // 70: pharos.v1.RoutingRequest
+	(*RoutingResponse)(nil),           // 71: pharos.v1.RoutingResponse
+	(*NodeRoutingResponse)(nil),       // 72: pharos.v1.NodeRoutingResponse
+	(*BriefRouting)(nil),              // 73: pharos.v1.BriefRouting
+	(*Reasons)(nil),                   // 74: pharos.v1.Reasons
+	(*AddressRoutes)(nil),             // 75: pharos.v1.AddressRoutes
+	(*ListenerStatus)(nil),            // 76: pharos.v1.ListenerStatus
+	(*PoolStatus)(nil),                // 77: pharos.v1.PoolStatus
+	(*ServerStatus)(nil),              // 78: pharos.v1.ServerStatus
+	(*ServerAddress)(nil),             // 79: pharos.v1.ServerAddress
+	(*ExplainRequest)(nil),            // 80: pharos.v1.ExplainRequest
+	(*ExplainResponse)(nil),           // 81: pharos.v1.ExplainResponse
+	(*NodeExplanation)(nil),           // 82: pharos.v1.NodeExplanation
+	(*Member)(nil),                    // 83: pharos.v1.Member
+	(*MembersRequest)(nil),            // 84: pharos.v1.MembersRequest
+	(*MembersResponse)(nil),           // 85: pharos.v1.MembersResponse
+	(*CreateTokenRequest)(nil),        // 86: pharos.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),       // 87: pharos.v1.CreateTokenResponse
+	(*RemoveMemberRequest)(nil),       // 88: pharos.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),      // 89: pharos.v1.RemoveMemberResponse
+	(*ListOperatorsRequest)(nil),      // 90: pharos.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),     // 91: pharos.v1.ListOperatorsResponse
+	(*OperatorCertificate)(nil),       // 92: pharos.v1.OperatorCertificate
+	(*RevokeOperatorRequest)(nil),     // 93: pharos.v1.RevokeOperatorRequest
+	(*RevokeOperatorResponse)(nil),    // 94: pharos.v1.RevokeOperatorResponse
+	(*SealRequest)(nil),               // 95: pharos.v1.SealRequest
+	(*SealResponse)(nil),              // 96: pharos.v1.SealResponse
+	(*RotateRequest)(nil),             // 97: pharos.v1.RotateRequest
+	(*RotateResponse)(nil),            // 98: pharos.v1.RotateResponse
+	(*RotationMember)(nil),            // 99: pharos.v1.RotationMember
+	(*CreateAPITokenRequest)(nil),     // 100: pharos.v1.CreateAPITokenRequest
+	(*CreateAPITokenResponse)(nil),    // 101: pharos.v1.CreateAPITokenResponse
+	(*ListAPITokensRequest)(nil),      // 102: pharos.v1.ListAPITokensRequest
+	(*ListAPITokensResponse)(nil),     // 103: pharos.v1.ListAPITokensResponse
+	(*APIToken)(nil),                  // 104: pharos.v1.APIToken
+	(*RevokeAPITokenRequest)(nil),     // 105: pharos.v1.RevokeAPITokenRequest
+	(*RevokeAPITokenResponse)(nil),    // 106: pharos.v1.RevokeAPITokenResponse
+	(*DrainRequest)(nil),              // 107: pharos.v1.DrainRequest
+	(*DrainResponse)(nil),             // 108: pharos.v1.DrainResponse
+	(*ExplainRemovalRequest)(nil),     // 109: pharos.v1.ExplainRemovalRequest
+	(*ExplainRemovalResponse)(nil),    // 110: pharos.v1.ExplainRemovalResponse
+	(*UndrainRequest)(nil),            // 111: pharos.v1.UndrainRequest
+	(*UndrainResponse)(nil),           // 112: pharos.v1.UndrainResponse
+	(*DrainSiteRequest)(nil),          // 113: pharos.v1.DrainSiteRequest
+	(*DrainSiteResponse)(nil),         // 114: pharos.v1.DrainSiteResponse
+	(*UndrainSiteRequest)(nil),        // 115: pharos.v1.UndrainSiteRequest
+	(*UndrainSiteResponse)(nil),       // 116: pharos.v1.UndrainSiteResponse
+	(*RegisterRequest)(nil),           // 117: pharos.v1.RegisterRequest
+	(*RegisterResponse)(nil),          // 118: pharos.v1.RegisterResponse
+	(*ListServersRequest)(nil),        // 119: pharos.v1.ListServersRequest
+	(*ListServersResponse)(nil),       // 120: pharos.v1.ListServersResponse
+	(*Server)(nil),                    // 121: pharos.v1.Server
+	(*ServerOnNode)(nil),              // 122: pharos.v1.ServerOnNode
+	(*Unasked)(nil),                   // 123: pharos.v1.Unasked
+	(*OperateServersRequest)(nil),     // 124: pharos.v1.OperateServersRequest
+	(*OperateServersResponse)(nil),    // 125: pharos.v1.OperateServersResponse
+	(*UnhealthyServer)(nil),           // 126: pharos.v1.UnhealthyServer
+	(*WaitAppliedRequest)(nil),        // 127: pharos.v1.WaitAppliedRequest
+	(*ActiveClaim)(nil),               // 128: pharos.v1.ActiveClaim
+	(*WaitAppliedResponse)(nil),       // 129: pharos.v1.WaitAppliedResponse
+	(*SubmitRequest)(nil),             // 130: pharos.v1.SubmitRequest
+	(*SubmitResponse)(nil),            // 131: pharos.v1.SubmitResponse
+	(*BuildRequest)(nil),              // 132: pharos.v1.BuildRequest
+	(*BuildResponse)(nil),             // 133: pharos.v1.BuildResponse
+	(*StandingRequest)(nil),           // 134: pharos.v1.StandingRequest
+	(*StandingResponse)(nil),          // 135: pharos.v1.StandingResponse
+	(*KnownCertificates)(nil),         // 136: pharos.v1.KnownCertificates
+	(*ShareCertificatesRequest)(nil),  // 137: pharos.v1.ShareCertificatesRequest
+	(*ShareCertificatesResponse)(nil), // 138: pharos.v1.ShareCertificatesResponse
+	(*VouchRequest)(nil),              // 139: pharos.v1.VouchRequest
+	(*VouchResponse)(nil),             // 140: pharos.v1.VouchResponse
+	(*ExpelRequest)(nil),              // 141: pharos.v1.ExpelRequest
+	(*ExpelResponse)(nil),             // 142: pharos.v1.ExpelResponse
+	(*DrillFault)(nil),                // 143: pharos.v1.DrillFault
+	(*BeginDrillRequest)(nil),         // 144: pharos.v1.BeginDrillRequest
+	(*BeginDrillResponse)(nil),        // 145: pharos.v1.BeginDrillResponse
+	(*Guard)(nil),                     // 146: pharos.v1.Guard
+	(*RenewDrillRequest)(nil),         // 147: pharos.v1.RenewDrillRequest
+	(*RenewDrillResponse)(nil),        // 148: pharos.v1.RenewDrillResponse
+	(*EndDrillRequest)(nil),           // 149: pharos.v1.EndDrillRequest
+	(*EndDrillResponse)(nil),          // 150: pharos.v1.EndDrillResponse
+	(*InjectFaultRequest)(nil),        // 151: pharos.v1.InjectFaultRequest
+	(*RenewFaultRequest)(nil),         // 152: pharos.v1.RenewFaultRequest
+	(*RevertFaultRequest)(nil),        // 153: pharos.v1.RevertFaultRequest
+	(*ListFaultsRequest)(nil),         // 154: pharos.v1.ListFaultsRequest
+	(*ListFaultsResponse)(nil),        // 155: pharos.v1.ListFaultsResponse
+	(*FaultStatus)(nil),               // 156: pharos.v1.FaultStatus
+	(*NodeFaultRequest)(nil),          // 157: pharos.v1.NodeFaultRequest
+	(*DenyRequest)(nil),               // 158: pharos.v1.DenyRequest
+	(*DenyResponse)(nil),              // 159: pharos.v1.DenyResponse
+	(*AllowRequest)(nil),              // 160: pharos.v1.AllowRequest
+	(*AllowResponse)(nil),             // 161: pharos.v1.AllowResponse
+	(*ListDeniedRequest)(nil),         // 162: pharos.v1.ListDeniedRequest
+	(*ListDeniedResponse)(nil),        // 163: pharos.v1.ListDeniedResponse
+	(*Denial)(nil),                    // 164: pharos.v1.Denial
+	(*ConnectionsRequest)(nil),        // 165: pharos.v1.ConnectionsRequest
+	(*ConnectionsResponse)(nil),       // 166: pharos.v1.ConnectionsResponse
+	(*Connection)(nil),                // 167: pharos.v1.Connection
+	(*UnlistedConnections)(nil),       // 168: pharos.v1.UnlistedConnections
+	(*TopClientsRequest)(nil),         // 169: pharos.v1.TopClientsRequest
+	(*TopClientsResponse)(nil),        // 170: pharos.v1.TopClientsResponse
+	(*NodeClientsResponse)(nil),       // 171: pharos.v1.NodeClientsResponse
+	(*ClientLoad)(nil),                // 172: pharos.v1.ClientLoad
+	(*ActivityRequest)(nil),           // 173: pharos.v1.ActivityRequest
+	(*ActivityResponse)(nil),          // 174: pharos.v1.ActivityResponse
+	(*Activity)(nil),                  // 175: pharos.v1.Activity
+	(*NodeFigures)(nil),               // 176: pharos.v1.NodeFigures
+	(*ActivityMoment)(nil),            // 177: pharos.v1.ActivityMoment
+	(*ActivityFigures)(nil),           // 178: pharos.v1.ActivityFigures
+	(*NodeActivityResponse)(nil),      // 179: pharos.v1.NodeActivityResponse
+	(*ActivitySpan)(nil),              // 180: pharos.v1.ActivitySpan
+	(*NodeActivity)(nil),              // 181: pharos.v1.NodeActivity
+	(*ActivityCounts)(nil),            // 182: pharos.v1.ActivityCounts
+	(*ListCachesRequest)(nil),         // 183: pharos.v1.ListCachesRequest
+	(*ListCachesResponse)(nil),        // 184: pharos.v1.ListCachesResponse
+	(*NodeCachesResponse)(nil),        // 185: pharos.v1.NodeCachesResponse
+	(*CacheStatus)(nil),               // 186: pharos.v1.CacheStatus
+	(*WAFReportRequest)(nil),          // 187: pharos.v1.WAFReportRequest
+	(*WAFReportResponse)(nil),         // 188: pharos.v1.WAFReportResponse
+	(*NodeWAFReportResponse)(nil),     // 189: pharos.v1.NodeWAFReportResponse
+	(*WAFFinding)(nil),                // 190: pharos.v1.WAFFinding
+	(*PurgeCacheRequest)(nil),         // 191: pharos.v1.PurgeCacheRequest
+	(*PurgeCacheResponse)(nil),        // 192: pharos.v1.PurgeCacheResponse
+	(*NodePurgeResponse)(nil),         // 193: pharos.v1.NodePurgeResponse
+	(*ExplainPathRequest)(nil),        // 194: pharos.v1.ExplainPathRequest
+	(*ExplainPathResponse)(nil),       // 195: pharos.v1.ExplainPathResponse
+	(*PathExplanation)(nil),           // 196: pharos.v1.PathExplanation
+	(*RouteLook)(nil),                 // 197: pharos.v1.RouteLook
+	(*StepLook)(nil),                  // 198: pharos.v1.StepLook
+	(*PathPool)(nil),                  // 199: pharos.v1.PathPool
+	(*PathServer)(nil),                // 200: pharos.v1.PathServer
+	(*CompareRequestsRequest)(nil),    // 201: pharos.v1.CompareRequestsRequest
+	(*CompareRequestsResponse)(nil),   // 202: pharos.v1.CompareRequestsResponse
+	(*RequestMove)(nil),               // 203: pharos.v1.RequestMove
+	(*RequestDestination)(nil),        // 204: pharos.v1.RequestDestination
+	(*NodeRequestsRequest)(nil),       // 205: pharos.v1.NodeRequestsRequest
+	(*NodeRequestsResponse)(nil),      // 206: pharos.v1.NodeRequestsResponse
+	nil,                               // 207: pharos.v1.NodeAuditRequest.AfterEntry
+	nil,                               // 208: pharos.v1.NodeAuditResponse.LastEntry
+	nil,                               // 209: pharos.v1.NodeAuditResponse.LinesEntry
+	nil,                               // 210: pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
+	nil,                               // 211: pharos.v1.WaitAppliedResponse.ListenerErrorsEntry
+	nil,                               // 212: pharos.v1.KnownCertificates.NodesEntry
+	(*durationpb.Duration)(nil),       // 213: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 214: google.protobuf.Timestamp
+}
 var file_cluster_api_pharosv1_pharos_proto_depIdxs = []int32{
 	0,   // 0: pharos.v1.Faults.faults:type_name -> pharos.v1.Fault
-	212, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
-	212, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
-	212, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
+	213, // 1: pharos.v1.ApplyRequest.wait_timeout:type_name -> google.protobuf.Duration
+	213, // 2: pharos.v1.BeginTrialRequest.wait_timeout:type_name -> google.protobuf.Duration
+	213, // 3: pharos.v1.BeginTrialRequest.for:type_name -> google.protobuf.Duration
 	12,  // 4: pharos.v1.BeginTrialResponse.trial:type_name -> pharos.v1.Trial
 	21,  // 5: pharos.v1.BeginTrialResponse.changes:type_name -> pharos.v1.Change
 	23,  // 6: pharos.v1.BeginTrialResponse.nodes:type_name -> pharos.v1.NodeApplied
 	12,  // 7: pharos.v1.EndTrialResponse.trial:type_name -> pharos.v1.Trial
 	12,  // 8: pharos.v1.GetTrialResponse.trial:type_name -> pharos.v1.Trial
 	21,  // 9: pharos.v1.GetTrialResponse.changes:type_name -> pharos.v1.Change
-	122, // 10: pharos.v1.GetTrialResponse.unasked:type_name -> pharos.v1.Unasked
+	123, // 10: pharos.v1.GetTrialResponse.unasked:type_name -> pharos.v1.Unasked
 	12,  // 11: pharos.v1.GetTrialResponse.owner_trials:type_name -> pharos.v1.Trial
-	213, // 12: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
-	213, // 13: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
-	212, // 14: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
+	214, // 12: pharos.v1.Trial.began:type_name -> google.protobuf.Timestamp
+	214, // 13: pharos.v1.Trial.ends:type_name -> google.protobuf.Timestamp
+	213, // 14: pharos.v1.Trial.for:type_name -> google.protobuf.Duration
 	13,  // 15: pharos.v1.Trial.figures:type_name -> pharos.v1.TrialFigure
 	14,  // 16: pharos.v1.TrialFigure.canary:type_name -> pharos.v1.TrialMeasure
 	14,  // 17: pharos.v1.TrialFigure.others:type_name -> pharos.v1.TrialMeasure
-	212, // 18: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
-	212, // 19: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
+	213, // 18: pharos.v1.TrialMeasure.median:type_name -> google.protobuf.Duration
+	213, // 19: pharos.v1.TrialMeasure.p95:type_name -> google.protobuf.Duration
 	17,  // 20: pharos.v1.NodeTrialResponse.counts:type_name -> pharos.v1.TrialCounts
 	19,  // 21: pharos.v1.NodeTrialResponse.pools:type_name -> pharos.v1.PoolServers
 	20,  // 22: pharos.v1.NodeTrialResponse.troubles:type_name -> pharos.v1.TrialTrouble
 	18,  // 23: pharos.v1.TrialCounts.latency:type_name -> pharos.v1.TrialBucket
-	212, // 24: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
-	212, // 25: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
-	212, // 26: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
+	213, // 24: pharos.v1.TrialBucket.from:type_name -> google.protobuf.Duration
+	213, // 25: pharos.v1.TrialBucket.to:type_name -> google.protobuf.Duration
+	213, // 26: pharos.v1.TrialTrouble.patience:type_name -> google.protobuf.Duration
 	21,  // 27: pharos.v1.ApplyResponse.changes:type_name -> pharos.v1.Change
 	23,  // 28: pharos.v1.ApplyResponse.nodes:type_name -> pharos.v1.NodeApplied
-	212, // 29: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
-	212, // 30: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
+	213, // 29: pharos.v1.NodeApplied.took:type_name -> google.protobuf.Duration
+	213, // 30: pharos.v1.SetRequest.wait_timeout:type_name -> google.protobuf.Duration
 	30,  // 31: pharos.v1.HistoryResponse.records:type_name -> pharos.v1.HistoryRecord
 	12,  // 32: pharos.v1.HistoryResponse.trial:type_name -> pharos.v1.Trial
 	33,  // 33: pharos.v1.HistoryResponse.drains:type_name -> pharos.v1.AuditRecord
 	12,  // 34: pharos.v1.HistoryResponse.owner_trials:type_name -> pharos.v1.Trial
-	213, // 35: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
+	214, // 35: pharos.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
 	21,  // 36: pharos.v1.HistoryRecord.changes:type_name -> pharos.v1.Change
-	213, // 37: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
-	212, // 38: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
+	214, // 37: pharos.v1.AuditLogRequest.since:type_name -> google.protobuf.Timestamp
+	213, // 38: pharos.v1.AuditLogRequest.wait:type_name -> google.protobuf.Duration
 	33,  // 39: pharos.v1.AuditLogResponse.records:type_name -> pharos.v1.AuditRecord
-	122, // 40: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
-	213, // 41: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
-	213, // 42: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
-	213, // 43: pharos.v1.AuditRecord.until:type_name -> google.protobuf.Timestamp
-	206, // 44: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
-	212, // 45: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
-	207, // 46: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
-	208, // 47: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
-	213, // 48: pharos.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	213, // 49: pharos.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
-	212, // 50: pharos.v1.LogsRequest.wait:type_name -> google.protobuf.Duration
+	123, // 40: pharos.v1.AuditLogResponse.incomplete:type_name -> pharos.v1.Unasked
+	214, // 41: pharos.v1.AuditRecord.time:type_name -> google.protobuf.Timestamp
+	214, // 42: pharos.v1.AuditRecord.first:type_name -> google.protobuf.Timestamp
+	214, // 43: pharos.v1.AuditRecord.until:type_name -> google.protobuf.Timestamp
+	207, // 44: pharos.v1.NodeAuditRequest.after:type_name -> pharos.v1.NodeAuditRequest.AfterEntry
+	213, // 45: pharos.v1.NodeAuditRequest.wait:type_name -> google.protobuf.Duration
+	208, // 46: pharos.v1.NodeAuditResponse.last:type_name -> pharos.v1.NodeAuditResponse.LastEntry
+	209, // 47: pharos.v1.NodeAuditResponse.lines:type_name -> pharos.v1.NodeAuditResponse.LinesEntry
+	214, // 48: pharos.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	214, // 49: pharos.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
+	213, // 50: pharos.v1.LogsRequest.wait:type_name -> google.protobuf.Duration
 	39,  // 51: pharos.v1.LogsResponse.entries:type_name -> pharos.v1.LogEntry
 	38,  // 52: pharos.v1.LogsResponse.gaps:type_name -> pharos.v1.LogGap
-	122, // 53: pharos.v1.LogsResponse.unasked:type_name -> pharos.v1.Unasked
-	213, // 54: pharos.v1.LogGap.until:type_name -> google.protobuf.Timestamp
-	213, // 55: pharos.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
-	212, // 56: pharos.v1.LogEntry.total:type_name -> google.protobuf.Duration
+	123, // 53: pharos.v1.LogsResponse.unasked:type_name -> pharos.v1.Unasked
+	214, // 54: pharos.v1.LogGap.until:type_name -> google.protobuf.Timestamp
+	214, // 55: pharos.v1.LogEntry.time:type_name -> google.protobuf.Timestamp
+	213, // 56: pharos.v1.LogEntry.total:type_name -> google.protobuf.Duration
 	39,  // 57: pharos.v1.NodeLogsResponse.entries:type_name -> pharos.v1.LogEntry
 	38,  // 58: pharos.v1.NodeLogsResponse.gaps:type_name -> pharos.v1.LogGap
 	54,  // 59: pharos.v1.StatusResponse.node:type_name -> pharos.v1.NodeStatusResponse
-	82,  // 60: pharos.v1.StatusResponse.members:type_name -> pharos.v1.Member
+	83,  // 60: pharos.v1.StatusResponse.members:type_name -> pharos.v1.Member
 	12,  // 61: pharos.v1.StatusResponse.trial:type_name -> pharos.v1.Trial
 	46,  // 62: pharos.v1.StatusResponse.registry:type_name -> pharos.v1.RegistryStatus
 	12,  // 63: pharos.v1.StatusResponse.owner_trials:type_name -> pharos.v1.Trial
 	44,  // 64: pharos.v1.StatusResponse.kubernetes:type_name -> pharos.v1.KubernetesStatus
-	213, // 65: pharos.v1.KubernetesStatus.read:type_name -> google.protobuf.Timestamp
-	213, // 66: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
+	214, // 65: pharos.v1.KubernetesStatus.read:type_name -> google.protobuf.Timestamp
+	214, // 66: pharos.v1.RegistryStatus.read:type_name -> google.protobuf.Timestamp
 	47,  // 67: pharos.v1.RegistryStatus.pools:type_name -> pharos.v1.RegistryPool
-	213, // 68: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
+	214, // 68: pharos.v1.RegistryPool.changed:type_name -> google.protobuf.Timestamp
 	48,  // 69: pharos.v1.RegistryPool.waiting:type_name -> pharos.v1.PoolChange
-	213, // 70: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
-	213, // 71: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
-	213, // 72: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
-	63,  // 73: pharos.v1.NodeStatusResponse.vips:type_name -> pharos.v1.VIPStatus
-	66,  // 74: pharos.v1.NodeStatusResponse.sessions:type_name -> pharos.v1.SessionStatus
-	75,  // 75: pharos.v1.NodeStatusResponse.listeners:type_name -> pharos.v1.ListenerStatus
-	76,  // 76: pharos.v1.NodeStatusResponse.pools:type_name -> pharos.v1.PoolStatus
-	60,  // 77: pharos.v1.NodeStatusResponse.steering:type_name -> pharos.v1.SteeringStatus
-	213, // 78: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
-	213, // 79: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
-	55,  // 80: pharos.v1.NodeStatusResponse.certificates:type_name -> pharos.v1.CertificateStatus
-	213, // 81: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
-	213, // 82: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
-	55,  // 83: pharos.v1.ListCertificatesResponse.certificates:type_name -> pharos.v1.CertificateStatus
-	61,  // 84: pharos.v1.SteeringStatus.nodes:type_name -> pharos.v1.SteeringNode
-	213, // 85: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
-	62,  // 86: pharos.v1.VIPStatus.reasons:type_name -> pharos.v1.Reason
-	213, // 87: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
-	64,  // 88: pharos.v1.VIPStatus.arp:type_name -> pharos.v1.ARPStatus
-	62,  // 89: pharos.v1.VIPStatus.rank_reason:type_name -> pharos.v1.Reason
-	213, // 90: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
-	65,  // 91: pharos.v1.ARPStatus.addresses:type_name -> pharos.v1.ARPAddress
-	213, // 92: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
-	67,  // 93: pharos.v1.SessionStatus.bfd:type_name -> pharos.v1.BFDStatus
-	213, // 94: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
-	212, // 95: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
-	212, // 96: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
-	62,  // 97: pharos.v1.Announcement.reasons:type_name -> pharos.v1.Reason
-	71,  // 98: pharos.v1.RoutingResponse.nodes:type_name -> pharos.v1.NodeRoutingResponse
-	66,  // 99: pharos.v1.NodeRoutingResponse.sessions:type_name -> pharos.v1.SessionStatus
-	68,  // 100: pharos.v1.NodeRoutingResponse.announcements:type_name -> pharos.v1.Announcement
-	72,  // 101: pharos.v1.NodeRoutingResponse.brief:type_name -> pharos.v1.BriefRouting
-	73,  // 102: pharos.v1.BriefRouting.reasons:type_name -> pharos.v1.Reasons
-	74,  // 103: pharos.v1.BriefRouting.addresses:type_name -> pharos.v1.AddressRoutes
-	62,  // 104: pharos.v1.Reasons.reasons:type_name -> pharos.v1.Reason
-	77,  // 105: pharos.v1.PoolStatus.servers:type_name -> pharos.v1.ServerStatus
-	213, // 106: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
-	213, // 107: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
-	213, // 108: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
-	78,  // 109: pharos.v1.ServerStatus.addresses:type_name -> pharos.v1.ServerAddress
-	212, // 110: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
-	81,  // 111: pharos.v1.ExplainResponse.nodes:type_name -> pharos.v1.NodeExplanation
-	44,  // 112: pharos.v1.ExplainResponse.kubernetes:type_name -> pharos.v1.KubernetesStatus
-	63,  // 113: pharos.v1.NodeExplanation.vip:type_name -> pharos.v1.VIPStatus
-	66,  // 114: pharos.v1.NodeExplanation.sessions:type_name -> pharos.v1.SessionStatus
-	60,  // 115: pharos.v1.NodeExplanation.steering:type_name -> pharos.v1.SteeringStatus
-	75,  // 116: pharos.v1.NodeExplanation.listeners:type_name -> pharos.v1.ListenerStatus
-	212, // 117: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
-	82,  // 118: pharos.v1.MembersResponse.members:type_name -> pharos.v1.Member
-	212, // 119: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	213, // 120: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
-	91,  // 121: pharos.v1.ListOperatorsResponse.certificates:type_name -> pharos.v1.OperatorCertificate
-	122, // 122: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
-	213, // 123: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
-	213, // 124: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
-	212, // 125: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
-	98,  // 126: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
-	213, // 127: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
-	212, // 128: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
-	103, // 129: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
-	103, // 130: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
-	213, // 131: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
-	213, // 132: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
-	213, // 133: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
-	213, // 134: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
-	212, // 135: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
-	212, // 136: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
-	212, // 137: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
-	212, // 138: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
-	212, // 139: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
-	4,   // 140: pharos.v1.ExplainRemovalResponse.outage:type_name -> pharos.v1.Outage
-	122, // 141: pharos.v1.ExplainRemovalResponse.unasked:type_name -> pharos.v1.Unasked
-	212, // 142: pharos.v1.DrainSiteRequest.deadline:type_name -> google.protobuf.Duration
-	212, // 143: pharos.v1.DrainSiteResponse.linger_took:type_name -> google.protobuf.Duration
-	212, // 144: pharos.v1.DrainSiteResponse.took:type_name -> google.protobuf.Duration
-	122, // 145: pharos.v1.DrainSiteResponse.unasked:type_name -> pharos.v1.Unasked
-	120, // 146: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
-	122, // 147: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
-	213, // 148: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
-	121, // 149: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
-	77,  // 150: pharos.v1.ServerOnNode.status:type_name -> pharos.v1.ServerStatus
-	212, // 151: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
-	120, // 152: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
-	23,  // 153: pharos.v1.OperateServersResponse.nodes:type_name -> pharos.v1.NodeApplied
-	122, // 154: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
-	125, // 155: pharos.v1.OperateServersResponse.unhealthy:type_name -> pharos.v1.UnhealthyServer
-	127, // 156: pharos.v1.WaitAppliedRequest.claim:type_name -> pharos.v1.ActiveClaim
-	209, // 157: pharos.v1.WaitAppliedResponse.owner_errors:type_name -> pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
-	210, // 158: pharos.v1.WaitAppliedResponse.listener_errors:type_name -> pharos.v1.WaitAppliedResponse.ListenerErrorsEntry
-	213, // 159: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
-	213, // 160: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
-	211, // 161: pharos.v1.KnownCertificates.nodes:type_name -> pharos.v1.KnownCertificates.NodesEntry
-	142, // 162: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
-	212, // 163: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
-	145, // 164: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
-	213, // 165: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	212, // 166: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
-	213, // 167: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
-	155, // 168: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
-	122, // 169: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
-	142, // 170: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
-	212, // 171: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
-	212, // 172: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
-	155, // 173: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
-	122, // 174: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
-	213, // 175: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
-	142, // 176: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
-	213, // 177: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
-	213, // 178: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
-	213, // 179: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
-	213, // 180: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
-	213, // 181: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
-	213, // 182: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
-	150, // 183: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
-	151, // 184: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
-	152, // 185: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
-	212, // 186: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
-	163, // 187: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
-	163, // 188: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
-	163, // 189: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
-	213, // 190: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
-	213, // 191: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
-	212, // 192: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
-	166, // 193: pharos.v1.ConnectionsResponse.connections:type_name -> pharos.v1.Connection
-	167, // 194: pharos.v1.ConnectionsResponse.unlisted:type_name -> pharos.v1.UnlistedConnections
-	122, // 195: pharos.v1.ConnectionsResponse.unasked:type_name -> pharos.v1.Unasked
-	212, // 196: pharos.v1.Connection.age:type_name -> google.protobuf.Duration
-	171, // 197: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	122, // 198: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
-	171, // 199: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
-	212, // 200: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
-	174, // 201: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
-	122, // 202: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
-	177, // 203: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
-	175, // 204: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
-	176, // 205: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
-	177, // 206: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
-	213, // 207: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
-	177, // 208: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
-	212, // 209: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
-	212, // 210: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
-	179, // 211: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
-	180, // 212: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
-	213, // 213: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
-	212, // 214: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
-	181, // 215: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
-	181, // 216: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
-	184, // 217: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
-	122, // 218: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
-	185, // 219: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
-	188, // 220: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
-	122, // 221: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
-	189, // 222: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
-	213, // 223: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
-	192, // 224: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
-	122, // 225: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
-	195, // 226: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
-	122, // 227: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
-	196, // 228: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
-	197, // 229: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
-	198, // 230: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
-	199, // 231: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
-	202, // 232: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	122, // 233: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
-	203, // 234: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
-	203, // 235: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
-	202, // 236: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
-	5,   // 237: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
-	24,  // 238: pharos.v1.Control.Set:input_type -> pharos.v1.SetRequest
-	25,  // 239: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
-	6,   // 240: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
-	8,   // 241: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
-	10,  // 242: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
-	28,  // 243: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
-	31,  // 244: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
-	36,  // 245: pharos.v1.Control.Logs:input_type -> pharos.v1.LogsRequest
-	26,  // 246: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
-	42,  // 247: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
-	51,  // 248: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
-	79,  // 249: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
-	193, // 250: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
-	200, // 251: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
-	69,  // 252: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
-	83,  // 253: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
-	85,  // 254: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
-	87,  // 255: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
-	89,  // 256: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
-	92,  // 257: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
-	96,  // 258: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
-	94,  // 259: pharos.v1.Control.Seal:input_type -> pharos.v1.SealRequest
-	99,  // 260: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
-	101, // 261: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
-	104, // 262: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
-	106, // 263: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
-	110, // 264: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
-	112, // 265: pharos.v1.Control.DrainSite:input_type -> pharos.v1.DrainSiteRequest
-	114, // 266: pharos.v1.Control.UndrainSite:input_type -> pharos.v1.UndrainSiteRequest
-	108, // 267: pharos.v1.Control.ExplainRemoval:input_type -> pharos.v1.ExplainRemovalRequest
-	118, // 268: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
-	123, // 269: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
-	168, // 270: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
-	164, // 271: pharos.v1.Control.Connections:input_type -> pharos.v1.ConnectionsRequest
-	172, // 272: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
-	157, // 273: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
-	159, // 274: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
-	161, // 275: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
-	182, // 276: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
-	190, // 277: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
-	56,  // 278: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
-	58,  // 279: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
-	186, // 280: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
-	45,  // 281: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
-	49,  // 282: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
-	143, // 283: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
-	146, // 284: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
-	148, // 285: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
-	150, // 286: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
-	151, // 287: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
-	152, // 288: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
-	153, // 289: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
-	116, // 290: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
-	126, // 291: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
-	129, // 292: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
-	140, // 293: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
-	53,  // 294: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
-	69,  // 295: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
-	156, // 296: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
-	15,  // 297: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
-	89,  // 298: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
-	168, // 299: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
-	164, // 300: pharos.v1.Peer.NodeConnections:input_type -> pharos.v1.ConnectionsRequest
-	172, // 301: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
-	193, // 302: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
-	204, // 303: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
-	182, // 304: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
-	190, // 305: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
-	186, // 306: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
-	34,  // 307: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
-	36,  // 308: pharos.v1.Peer.NodeLogs:input_type -> pharos.v1.LogsRequest
-	131, // 309: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
-	133, // 310: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
-	135, // 311: pharos.v1.Peer.ExchangeCertificates:input_type -> pharos.v1.KnownCertificates
-	136, // 312: pharos.v1.Peer.ShareCertificates:input_type -> pharos.v1.ShareCertificatesRequest
-	138, // 313: pharos.v1.Peer.Vouch:input_type -> pharos.v1.VouchRequest
-	22,  // 314: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
-	22,  // 315: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
-	41,  // 316: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
-	7,   // 317: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
-	9,   // 318: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
-	11,  // 319: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
-	29,  // 320: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
-	32,  // 321: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
-	37,  // 322: pharos.v1.Control.Logs:output_type -> pharos.v1.LogsResponse
-	27,  // 323: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
-	43,  // 324: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
-	52,  // 325: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
-	80,  // 326: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
-	194, // 327: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
-	201, // 328: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
-	70,  // 329: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
-	84,  // 330: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
-	86,  // 331: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
-	88,  // 332: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
-	90,  // 333: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
-	93,  // 334: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
-	97,  // 335: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
-	95,  // 336: pharos.v1.Control.Seal:output_type -> pharos.v1.SealResponse
-	100, // 337: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
-	102, // 338: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
-	105, // 339: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
-	107, // 340: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
-	111, // 341: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
-	113, // 342: pharos.v1.Control.DrainSite:output_type -> pharos.v1.DrainSiteResponse
-	115, // 343: pharos.v1.Control.UndrainSite:output_type -> pharos.v1.UndrainSiteResponse
-	109, // 344: pharos.v1.Control.ExplainRemoval:output_type -> pharos.v1.ExplainRemovalResponse
-	119, // 345: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
-	124, // 346: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
-	169, // 347: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
-	165, // 348: pharos.v1.Control.Connections:output_type -> pharos.v1.ConnectionsResponse
-	173, // 349: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
-	158, // 350: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
-	160, // 351: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
-	162, // 352: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
-	183, // 353: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
-	191, // 354: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
-	57,  // 355: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
-	59,  // 356: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
-	187, // 357: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
-	46,  // 358: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
-	50,  // 359: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
-	144, // 360: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
-	147, // 361: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
-	149, // 362: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
-	155, // 363: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
-	155, // 364: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
-	155, // 365: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
-	154, // 366: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
-	117, // 367: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
-	128, // 368: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
-	130, // 369: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
-	141, // 370: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
-	54,  // 371: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
-	71,  // 372: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
-	155, // 373: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
-	16,  // 374: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
-	90,  // 375: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
-	170, // 376: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
-	165, // 377: pharos.v1.Peer.NodeConnections:output_type -> pharos.v1.ConnectionsResponse
-	178, // 378: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
-	195, // 379: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
-	205, // 380: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
-	184, // 381: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
-	192, // 382: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
-	188, // 383: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
-	35,  // 384: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
-	40,  // 385: pharos.v1.Peer.NodeLogs:output_type -> pharos.v1.NodeLogsResponse
-	132, // 386: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
-	134, // 387: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
-	135, // 388: pharos.v1.Peer.ExchangeCertificates:output_type -> pharos.v1.KnownCertificates
-	137, // 389: pharos.v1.Peer.ShareCertificates:output_type -> pharos.v1.ShareCertificatesResponse
-	139, // 390: pharos.v1.Peer.Vouch:output_type -> pharos.v1.VouchResponse
-	314, // [314:391] is the sub-list for method output_type
-	237, // [237:314] is the sub-list for method input_type
-	237, // [237:237] is the sub-list for extension type_name
-	237, // [237:237] is the sub-list for extension extendee
-	0,   // [0:237] is the sub-list for field type_name
+	214, // 70: pharos.v1.PoolChange.since:type_name -> google.protobuf.Timestamp
+	214, // 71: pharos.v1.Event.time:type_name -> google.protobuf.Timestamp
+	214, // 72: pharos.v1.NodeStatusResponse.started:type_name -> google.protobuf.Timestamp
+	64,  // 73: pharos.v1.NodeStatusResponse.vips:type_name -> pharos.v1.VIPStatus
+	67,  // 74: pharos.v1.NodeStatusResponse.sessions:type_name -> pharos.v1.SessionStatus
+	76,  // 75: pharos.v1.NodeStatusResponse.listeners:type_name -> pharos.v1.ListenerStatus
+	77,  // 76: pharos.v1.NodeStatusResponse.pools:type_name -> pharos.v1.PoolStatus
+	61,  // 77: pharos.v1.NodeStatusResponse.steering:type_name -> pharos.v1.SteeringStatus
+	214, // 78: pharos.v1.NodeStatusResponse.certificate_ends:type_name -> google.protobuf.Timestamp
+	214, // 79: pharos.v1.NodeStatusResponse.authority_ends:type_name -> google.protobuf.Timestamp
+	56,  // 80: pharos.v1.NodeStatusResponse.certificates:type_name -> pharos.v1.CertificateStatus
+	55,  // 81: pharos.v1.NodeStatusResponse.resources:type_name -> pharos.v1.Resources
+	214, // 82: pharos.v1.CertificateStatus.ends:type_name -> google.protobuf.Timestamp
+	214, // 83: pharos.v1.CertificateStatus.renews:type_name -> google.protobuf.Timestamp
+	56,  // 84: pharos.v1.ListCertificatesResponse.certificates:type_name -> pharos.v1.CertificateStatus
+	62,  // 85: pharos.v1.SteeringStatus.nodes:type_name -> pharos.v1.SteeringNode
+	214, // 86: pharos.v1.Reason.since:type_name -> google.protobuf.Timestamp
+	63,  // 87: pharos.v1.VIPStatus.reasons:type_name -> pharos.v1.Reason
+	214, // 88: pharos.v1.VIPStatus.since:type_name -> google.protobuf.Timestamp
+	65,  // 89: pharos.v1.VIPStatus.arp:type_name -> pharos.v1.ARPStatus
+	63,  // 90: pharos.v1.VIPStatus.rank_reason:type_name -> pharos.v1.Reason
+	214, // 91: pharos.v1.ARPStatus.since:type_name -> google.protobuf.Timestamp
+	66,  // 92: pharos.v1.ARPStatus.addresses:type_name -> pharos.v1.ARPAddress
+	214, // 93: pharos.v1.SessionStatus.since:type_name -> google.protobuf.Timestamp
+	68,  // 94: pharos.v1.SessionStatus.bfd:type_name -> pharos.v1.BFDStatus
+	214, // 95: pharos.v1.BFDStatus.since:type_name -> google.protobuf.Timestamp
+	213, // 96: pharos.v1.BFDStatus.transmit:type_name -> google.protobuf.Duration
+	213, // 97: pharos.v1.BFDStatus.detection:type_name -> google.protobuf.Duration
+	63,  // 98: pharos.v1.Announcement.reasons:type_name -> pharos.v1.Reason
+	72,  // 99: pharos.v1.RoutingResponse.nodes:type_name -> pharos.v1.NodeRoutingResponse
+	67,  // 100: pharos.v1.NodeRoutingResponse.sessions:type_name -> pharos.v1.SessionStatus
+	69,  // 101: pharos.v1.NodeRoutingResponse.announcements:type_name -> pharos.v1.Announcement
+	73,  // 102: pharos.v1.NodeRoutingResponse.brief:type_name -> pharos.v1.BriefRouting
+	74,  // 103: pharos.v1.BriefRouting.reasons:type_name -> pharos.v1.Reasons
+	75,  // 104: pharos.v1.BriefRouting.addresses:type_name -> pharos.v1.AddressRoutes
+	63,  // 105: pharos.v1.Reasons.reasons:type_name -> pharos.v1.Reason
+	78,  // 106: pharos.v1.PoolStatus.servers:type_name -> pharos.v1.ServerStatus
+	214, // 107: pharos.v1.ServerStatus.last_check:type_name -> google.protobuf.Timestamp
+	214, // 108: pharos.v1.ServerStatus.created:type_name -> google.protobuf.Timestamp
+	214, // 109: pharos.v1.ServerStatus.ejected_until:type_name -> google.protobuf.Timestamp
+	79,  // 110: pharos.v1.ServerStatus.addresses:type_name -> pharos.v1.ServerAddress
+	213, // 111: pharos.v1.ServerStatus.age:type_name -> google.protobuf.Duration
+	82,  // 112: pharos.v1.ExplainResponse.nodes:type_name -> pharos.v1.NodeExplanation
+	44,  // 113: pharos.v1.ExplainResponse.kubernetes:type_name -> pharos.v1.KubernetesStatus
+	64,  // 114: pharos.v1.NodeExplanation.vip:type_name -> pharos.v1.VIPStatus
+	67,  // 115: pharos.v1.NodeExplanation.sessions:type_name -> pharos.v1.SessionStatus
+	61,  // 116: pharos.v1.NodeExplanation.steering:type_name -> pharos.v1.SteeringStatus
+	76,  // 117: pharos.v1.NodeExplanation.listeners:type_name -> pharos.v1.ListenerStatus
+	213, // 118: pharos.v1.Member.clock_offset:type_name -> google.protobuf.Duration
+	83,  // 119: pharos.v1.MembersResponse.members:type_name -> pharos.v1.Member
+	213, // 120: pharos.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	214, // 121: pharos.v1.CreateTokenResponse.expires:type_name -> google.protobuf.Timestamp
+	92,  // 122: pharos.v1.ListOperatorsResponse.certificates:type_name -> pharos.v1.OperatorCertificate
+	123, // 123: pharos.v1.ListOperatorsResponse.unasked:type_name -> pharos.v1.Unasked
+	214, // 124: pharos.v1.OperatorCertificate.created:type_name -> google.protobuf.Timestamp
+	214, // 125: pharos.v1.OperatorCertificate.expires:type_name -> google.protobuf.Timestamp
+	213, // 126: pharos.v1.RotateRequest.grace:type_name -> google.protobuf.Duration
+	99,  // 127: pharos.v1.RotateResponse.members:type_name -> pharos.v1.RotationMember
+	214, // 128: pharos.v1.RotateResponse.until:type_name -> google.protobuf.Timestamp
+	213, // 129: pharos.v1.CreateAPITokenRequest.lifetime:type_name -> google.protobuf.Duration
+	104, // 130: pharos.v1.CreateAPITokenResponse.details:type_name -> pharos.v1.APIToken
+	104, // 131: pharos.v1.ListAPITokensResponse.tokens:type_name -> pharos.v1.APIToken
+	214, // 132: pharos.v1.APIToken.created:type_name -> google.protobuf.Timestamp
+	214, // 133: pharos.v1.APIToken.expires:type_name -> google.protobuf.Timestamp
+	214, // 134: pharos.v1.APIToken.revoked:type_name -> google.protobuf.Timestamp
+	214, // 135: pharos.v1.APIToken.used:type_name -> google.protobuf.Timestamp
+	213, // 136: pharos.v1.DrainRequest.deadline:type_name -> google.protobuf.Duration
+	213, // 137: pharos.v1.DrainResponse.withdraw_took:type_name -> google.protobuf.Duration
+	213, // 138: pharos.v1.DrainResponse.took:type_name -> google.protobuf.Duration
+	213, // 139: pharos.v1.DrainResponse.linger_took:type_name -> google.protobuf.Duration
+	213, // 140: pharos.v1.DrainResponse.shut_took:type_name -> google.protobuf.Duration
+	4,   // 141: pharos.v1.ExplainRemovalResponse.outage:type_name -> pharos.v1.Outage
+	123, // 142: pharos.v1.ExplainRemovalResponse.unasked:type_name -> pharos.v1.Unasked
+	213, // 143: pharos.v1.DrainSiteRequest.deadline:type_name -> google.protobuf.Duration
+	213, // 144: pharos.v1.DrainSiteResponse.linger_took:type_name -> google.protobuf.Duration
+	213, // 145: pharos.v1.DrainSiteResponse.took:type_name -> google.protobuf.Duration
+	123, // 146: pharos.v1.DrainSiteResponse.unasked:type_name -> pharos.v1.Unasked
+	121, // 147: pharos.v1.ListServersResponse.servers:type_name -> pharos.v1.Server
+	123, // 148: pharos.v1.ListServersResponse.unasked:type_name -> pharos.v1.Unasked
+	214, // 149: pharos.v1.Server.created:type_name -> google.protobuf.Timestamp
+	122, // 150: pharos.v1.Server.nodes:type_name -> pharos.v1.ServerOnNode
+	78,  // 151: pharos.v1.ServerOnNode.status:type_name -> pharos.v1.ServerStatus
+	213, // 152: pharos.v1.OperateServersRequest.wait_timeout:type_name -> google.protobuf.Duration
+	121, // 153: pharos.v1.OperateServersResponse.servers:type_name -> pharos.v1.Server
+	23,  // 154: pharos.v1.OperateServersResponse.nodes:type_name -> pharos.v1.NodeApplied
+	123, // 155: pharos.v1.OperateServersResponse.unasked:type_name -> pharos.v1.Unasked
+	126, // 156: pharos.v1.OperateServersResponse.unhealthy:type_name -> pharos.v1.UnhealthyServer
+	128, // 157: pharos.v1.WaitAppliedRequest.claim:type_name -> pharos.v1.ActiveClaim
+	210, // 158: pharos.v1.WaitAppliedResponse.owner_errors:type_name -> pharos.v1.WaitAppliedResponse.OwnerErrorsEntry
+	211, // 159: pharos.v1.WaitAppliedResponse.listener_errors:type_name -> pharos.v1.WaitAppliedResponse.ListenerErrorsEntry
+	214, // 160: pharos.v1.StandingRequest.joined:type_name -> google.protobuf.Timestamp
+	214, // 161: pharos.v1.StandingResponse.changes:type_name -> google.protobuf.Timestamp
+	212, // 162: pharos.v1.KnownCertificates.nodes:type_name -> pharos.v1.KnownCertificates.NodesEntry
+	143, // 163: pharos.v1.BeginDrillRequest.faults:type_name -> pharos.v1.DrillFault
+	213, // 164: pharos.v1.BeginDrillRequest.for:type_name -> google.protobuf.Duration
+	146, // 165: pharos.v1.BeginDrillResponse.guards:type_name -> pharos.v1.Guard
+	214, // 166: pharos.v1.BeginDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	213, // 167: pharos.v1.RenewDrillRequest.for:type_name -> google.protobuf.Duration
+	214, // 168: pharos.v1.RenewDrillResponse.expires:type_name -> google.protobuf.Timestamp
+	156, // 169: pharos.v1.EndDrillResponse.faults:type_name -> pharos.v1.FaultStatus
+	123, // 170: pharos.v1.EndDrillResponse.unasked:type_name -> pharos.v1.Unasked
+	143, // 171: pharos.v1.InjectFaultRequest.fault:type_name -> pharos.v1.DrillFault
+	213, // 172: pharos.v1.InjectFaultRequest.for:type_name -> google.protobuf.Duration
+	213, // 173: pharos.v1.RenewFaultRequest.for:type_name -> google.protobuf.Duration
+	156, // 174: pharos.v1.ListFaultsResponse.faults:type_name -> pharos.v1.FaultStatus
+	123, // 175: pharos.v1.ListFaultsResponse.unasked:type_name -> pharos.v1.Unasked
+	214, // 176: pharos.v1.ListFaultsResponse.expires:type_name -> google.protobuf.Timestamp
+	143, // 177: pharos.v1.FaultStatus.fault:type_name -> pharos.v1.DrillFault
+	214, // 178: pharos.v1.FaultStatus.break_began:type_name -> google.protobuf.Timestamp
+	214, // 179: pharos.v1.FaultStatus.break_done:type_name -> google.protobuf.Timestamp
+	214, // 180: pharos.v1.FaultStatus.until:type_name -> google.protobuf.Timestamp
+	214, // 181: pharos.v1.FaultStatus.mend_began:type_name -> google.protobuf.Timestamp
+	214, // 182: pharos.v1.FaultStatus.mend_done:type_name -> google.protobuf.Timestamp
+	214, // 183: pharos.v1.FaultStatus.now:type_name -> google.protobuf.Timestamp
+	151, // 184: pharos.v1.NodeFaultRequest.inject:type_name -> pharos.v1.InjectFaultRequest
+	152, // 185: pharos.v1.NodeFaultRequest.renew:type_name -> pharos.v1.RenewFaultRequest
+	153, // 186: pharos.v1.NodeFaultRequest.revert:type_name -> pharos.v1.RevertFaultRequest
+	213, // 187: pharos.v1.DenyRequest.lifetime:type_name -> google.protobuf.Duration
+	164, // 188: pharos.v1.DenyResponse.denials:type_name -> pharos.v1.Denial
+	164, // 189: pharos.v1.AllowResponse.ended:type_name -> pharos.v1.Denial
+	164, // 190: pharos.v1.ListDeniedResponse.denials:type_name -> pharos.v1.Denial
+	214, // 191: pharos.v1.Denial.since:type_name -> google.protobuf.Timestamp
+	214, // 192: pharos.v1.Denial.until:type_name -> google.protobuf.Timestamp
+	213, // 193: pharos.v1.Denial.left:type_name -> google.protobuf.Duration
+	167, // 194: pharos.v1.ConnectionsResponse.connections:type_name -> pharos.v1.Connection
+	168, // 195: pharos.v1.ConnectionsResponse.unlisted:type_name -> pharos.v1.UnlistedConnections
+	123, // 196: pharos.v1.ConnectionsResponse.unasked:type_name -> pharos.v1.Unasked
+	213, // 197: pharos.v1.Connection.age:type_name -> google.protobuf.Duration
+	172, // 198: pharos.v1.TopClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	123, // 199: pharos.v1.TopClientsResponse.unasked:type_name -> pharos.v1.Unasked
+	172, // 200: pharos.v1.NodeClientsResponse.clients:type_name -> pharos.v1.ClientLoad
+	213, // 201: pharos.v1.ActivityRequest.last:type_name -> google.protobuf.Duration
+	175, // 202: pharos.v1.ActivityResponse.activities:type_name -> pharos.v1.Activity
+	123, // 203: pharos.v1.ActivityResponse.unasked:type_name -> pharos.v1.Unasked
+	178, // 204: pharos.v1.Activity.figures:type_name -> pharos.v1.ActivityFigures
+	176, // 205: pharos.v1.Activity.nodes:type_name -> pharos.v1.NodeFigures
+	177, // 206: pharos.v1.Activity.history:type_name -> pharos.v1.ActivityMoment
+	178, // 207: pharos.v1.NodeFigures.figures:type_name -> pharos.v1.ActivityFigures
+	214, // 208: pharos.v1.ActivityMoment.time:type_name -> google.protobuf.Timestamp
+	178, // 209: pharos.v1.ActivityMoment.figures:type_name -> pharos.v1.ActivityFigures
+	213, // 210: pharos.v1.NodeActivityResponse.lasted:type_name -> google.protobuf.Duration
+	213, // 211: pharos.v1.NodeActivityResponse.bounds:type_name -> google.protobuf.Duration
+	180, // 212: pharos.v1.NodeActivityResponse.spans:type_name -> pharos.v1.ActivitySpan
+	181, // 213: pharos.v1.NodeActivityResponse.activities:type_name -> pharos.v1.NodeActivity
+	214, // 214: pharos.v1.ActivitySpan.time:type_name -> google.protobuf.Timestamp
+	213, // 215: pharos.v1.ActivitySpan.lasted:type_name -> google.protobuf.Duration
+	182, // 216: pharos.v1.NodeActivity.total:type_name -> pharos.v1.ActivityCounts
+	182, // 217: pharos.v1.NodeActivity.history:type_name -> pharos.v1.ActivityCounts
+	185, // 218: pharos.v1.ListCachesResponse.nodes:type_name -> pharos.v1.NodeCachesResponse
+	123, // 219: pharos.v1.ListCachesResponse.unasked:type_name -> pharos.v1.Unasked
+	186, // 220: pharos.v1.NodeCachesResponse.caches:type_name -> pharos.v1.CacheStatus
+	189, // 221: pharos.v1.WAFReportResponse.nodes:type_name -> pharos.v1.NodeWAFReportResponse
+	123, // 222: pharos.v1.WAFReportResponse.unasked:type_name -> pharos.v1.Unasked
+	190, // 223: pharos.v1.NodeWAFReportResponse.findings:type_name -> pharos.v1.WAFFinding
+	214, // 224: pharos.v1.WAFFinding.time:type_name -> google.protobuf.Timestamp
+	193, // 225: pharos.v1.PurgeCacheResponse.nodes:type_name -> pharos.v1.NodePurgeResponse
+	123, // 226: pharos.v1.PurgeCacheResponse.unasked:type_name -> pharos.v1.Unasked
+	196, // 227: pharos.v1.ExplainPathResponse.nodes:type_name -> pharos.v1.PathExplanation
+	123, // 228: pharos.v1.ExplainPathResponse.unasked:type_name -> pharos.v1.Unasked
+	197, // 229: pharos.v1.PathExplanation.routes:type_name -> pharos.v1.RouteLook
+	198, // 230: pharos.v1.PathExplanation.steps:type_name -> pharos.v1.StepLook
+	199, // 231: pharos.v1.PathExplanation.pools:type_name -> pharos.v1.PathPool
+	200, // 232: pharos.v1.PathExplanation.servers:type_name -> pharos.v1.PathServer
+	203, // 233: pharos.v1.CompareRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	123, // 234: pharos.v1.CompareRequestsResponse.unasked:type_name -> pharos.v1.Unasked
+	204, // 235: pharos.v1.RequestMove.before:type_name -> pharos.v1.RequestDestination
+	204, // 236: pharos.v1.RequestMove.after:type_name -> pharos.v1.RequestDestination
+	203, // 237: pharos.v1.NodeRequestsResponse.moves:type_name -> pharos.v1.RequestMove
+	5,   // 238: pharos.v1.Control.Apply:input_type -> pharos.v1.ApplyRequest
+	24,  // 239: pharos.v1.Control.Set:input_type -> pharos.v1.SetRequest
+	25,  // 240: pharos.v1.Control.Get:input_type -> pharos.v1.GetRequest
+	6,   // 241: pharos.v1.Control.BeginTrial:input_type -> pharos.v1.BeginTrialRequest
+	8,   // 242: pharos.v1.Control.EndTrial:input_type -> pharos.v1.EndTrialRequest
+	10,  // 243: pharos.v1.Control.GetTrial:input_type -> pharos.v1.GetTrialRequest
+	28,  // 244: pharos.v1.Control.History:input_type -> pharos.v1.HistoryRequest
+	31,  // 245: pharos.v1.Control.AuditLog:input_type -> pharos.v1.AuditLogRequest
+	36,  // 246: pharos.v1.Control.Logs:input_type -> pharos.v1.LogsRequest
+	26,  // 247: pharos.v1.Control.Backup:input_type -> pharos.v1.BackupRequest
+	42,  // 248: pharos.v1.Control.Status:input_type -> pharos.v1.StatusRequest
+	51,  // 249: pharos.v1.Control.Watch:input_type -> pharos.v1.WatchRequest
+	80,  // 250: pharos.v1.Control.Explain:input_type -> pharos.v1.ExplainRequest
+	194, // 251: pharos.v1.Control.ExplainPath:input_type -> pharos.v1.ExplainPathRequest
+	201, // 252: pharos.v1.Control.CompareRequests:input_type -> pharos.v1.CompareRequestsRequest
+	70,  // 253: pharos.v1.Control.Routing:input_type -> pharos.v1.RoutingRequest
+	84,  // 254: pharos.v1.Control.Members:input_type -> pharos.v1.MembersRequest
+	86,  // 255: pharos.v1.Control.CreateToken:input_type -> pharos.v1.CreateTokenRequest
+	88,  // 256: pharos.v1.Control.RemoveMember:input_type -> pharos.v1.RemoveMemberRequest
+	90,  // 257: pharos.v1.Control.ListOperators:input_type -> pharos.v1.ListOperatorsRequest
+	93,  // 258: pharos.v1.Control.RevokeOperator:input_type -> pharos.v1.RevokeOperatorRequest
+	97,  // 259: pharos.v1.Control.Rotate:input_type -> pharos.v1.RotateRequest
+	95,  // 260: pharos.v1.Control.Seal:input_type -> pharos.v1.SealRequest
+	100, // 261: pharos.v1.Control.CreateAPIToken:input_type -> pharos.v1.CreateAPITokenRequest
+	102, // 262: pharos.v1.Control.ListAPITokens:input_type -> pharos.v1.ListAPITokensRequest
+	105, // 263: pharos.v1.Control.RevokeAPIToken:input_type -> pharos.v1.RevokeAPITokenRequest
+	107, // 264: pharos.v1.Control.Drain:input_type -> pharos.v1.DrainRequest
+	111, // 265: pharos.v1.Control.Undrain:input_type -> pharos.v1.UndrainRequest
+	113, // 266: pharos.v1.Control.DrainSite:input_type -> pharos.v1.DrainSiteRequest
+	115, // 267: pharos.v1.Control.UndrainSite:input_type -> pharos.v1.UndrainSiteRequest
+	109, // 268: pharos.v1.Control.ExplainRemoval:input_type -> pharos.v1.ExplainRemovalRequest
+	119, // 269: pharos.v1.Control.ListServers:input_type -> pharos.v1.ListServersRequest
+	124, // 270: pharos.v1.Control.OperateServers:input_type -> pharos.v1.OperateServersRequest
+	169, // 271: pharos.v1.Control.TopClients:input_type -> pharos.v1.TopClientsRequest
+	165, // 272: pharos.v1.Control.Connections:input_type -> pharos.v1.ConnectionsRequest
+	173, // 273: pharos.v1.Control.Activity:input_type -> pharos.v1.ActivityRequest
+	158, // 274: pharos.v1.Control.Deny:input_type -> pharos.v1.DenyRequest
+	160, // 275: pharos.v1.Control.Allow:input_type -> pharos.v1.AllowRequest
+	162, // 276: pharos.v1.Control.ListDenied:input_type -> pharos.v1.ListDeniedRequest
+	183, // 277: pharos.v1.Control.ListCaches:input_type -> pharos.v1.ListCachesRequest
+	191, // 278: pharos.v1.Control.PurgeCache:input_type -> pharos.v1.PurgeCacheRequest
+	57,  // 279: pharos.v1.Control.ListCertificates:input_type -> pharos.v1.ListCertificatesRequest
+	59,  // 280: pharos.v1.Control.RenewCertificate:input_type -> pharos.v1.RenewCertificateRequest
+	187, // 281: pharos.v1.Control.WAFReport:input_type -> pharos.v1.WAFReportRequest
+	45,  // 282: pharos.v1.Control.GetRegistry:input_type -> pharos.v1.GetRegistryRequest
+	49,  // 283: pharos.v1.Control.AcceptRemoval:input_type -> pharos.v1.AcceptRemovalRequest
+	144, // 284: pharos.v1.Control.BeginDrill:input_type -> pharos.v1.BeginDrillRequest
+	147, // 285: pharos.v1.Control.RenewDrill:input_type -> pharos.v1.RenewDrillRequest
+	149, // 286: pharos.v1.Control.EndDrill:input_type -> pharos.v1.EndDrillRequest
+	151, // 287: pharos.v1.Control.InjectFault:input_type -> pharos.v1.InjectFaultRequest
+	152, // 288: pharos.v1.Control.RenewFault:input_type -> pharos.v1.RenewFaultRequest
+	153, // 289: pharos.v1.Control.RevertFault:input_type -> pharos.v1.RevertFaultRequest
+	154, // 290: pharos.v1.Control.ListFaults:input_type -> pharos.v1.ListFaultsRequest
+	117, // 291: pharos.v1.Peer.Register:input_type -> pharos.v1.RegisterRequest
+	127, // 292: pharos.v1.Peer.WaitApplied:input_type -> pharos.v1.WaitAppliedRequest
+	130, // 293: pharos.v1.Peer.Submit:input_type -> pharos.v1.SubmitRequest
+	141, // 294: pharos.v1.Peer.Expel:input_type -> pharos.v1.ExpelRequest
+	53,  // 295: pharos.v1.Peer.NodeStatus:input_type -> pharos.v1.NodeStatusRequest
+	70,  // 296: pharos.v1.Peer.NodeRouting:input_type -> pharos.v1.RoutingRequest
+	157, // 297: pharos.v1.Peer.NodeFault:input_type -> pharos.v1.NodeFaultRequest
+	15,  // 298: pharos.v1.Peer.NodeTrial:input_type -> pharos.v1.NodeTrialRequest
+	90,  // 299: pharos.v1.Peer.NodeOperators:input_type -> pharos.v1.ListOperatorsRequest
+	169, // 300: pharos.v1.Peer.NodeClients:input_type -> pharos.v1.TopClientsRequest
+	165, // 301: pharos.v1.Peer.NodeConnections:input_type -> pharos.v1.ConnectionsRequest
+	173, // 302: pharos.v1.Peer.NodeActivity:input_type -> pharos.v1.ActivityRequest
+	194, // 303: pharos.v1.Peer.NodePath:input_type -> pharos.v1.ExplainPathRequest
+	205, // 304: pharos.v1.Peer.NodeRequests:input_type -> pharos.v1.NodeRequestsRequest
+	183, // 305: pharos.v1.Peer.NodeCaches:input_type -> pharos.v1.ListCachesRequest
+	191, // 306: pharos.v1.Peer.NodePurge:input_type -> pharos.v1.PurgeCacheRequest
+	187, // 307: pharos.v1.Peer.NodeWAFReport:input_type -> pharos.v1.WAFReportRequest
+	34,  // 308: pharos.v1.Peer.NodeAudit:input_type -> pharos.v1.NodeAuditRequest
+	36,  // 309: pharos.v1.Peer.NodeLogs:input_type -> pharos.v1.LogsRequest
+	132, // 310: pharos.v1.Peer.Build:input_type -> pharos.v1.BuildRequest
+	134, // 311: pharos.v1.Peer.Standing:input_type -> pharos.v1.StandingRequest
+	136, // 312: pharos.v1.Peer.ExchangeCertificates:input_type -> pharos.v1.KnownCertificates
+	137, // 313: pharos.v1.Peer.ShareCertificates:input_type -> pharos.v1.ShareCertificatesRequest
+	139, // 314: pharos.v1.Peer.Vouch:input_type -> pharos.v1.VouchRequest
+	22,  // 315: pharos.v1.Control.Apply:output_type -> pharos.v1.ApplyResponse
+	22,  // 316: pharos.v1.Control.Set:output_type -> pharos.v1.ApplyResponse
+	41,  // 317: pharos.v1.Control.Get:output_type -> pharos.v1.GetResponse
+	7,   // 318: pharos.v1.Control.BeginTrial:output_type -> pharos.v1.BeginTrialResponse
+	9,   // 319: pharos.v1.Control.EndTrial:output_type -> pharos.v1.EndTrialResponse
+	11,  // 320: pharos.v1.Control.GetTrial:output_type -> pharos.v1.GetTrialResponse
+	29,  // 321: pharos.v1.Control.History:output_type -> pharos.v1.HistoryResponse
+	32,  // 322: pharos.v1.Control.AuditLog:output_type -> pharos.v1.AuditLogResponse
+	37,  // 323: pharos.v1.Control.Logs:output_type -> pharos.v1.LogsResponse
+	27,  // 324: pharos.v1.Control.Backup:output_type -> pharos.v1.BackupResponse
+	43,  // 325: pharos.v1.Control.Status:output_type -> pharos.v1.StatusResponse
+	52,  // 326: pharos.v1.Control.Watch:output_type -> pharos.v1.Event
+	81,  // 327: pharos.v1.Control.Explain:output_type -> pharos.v1.ExplainResponse
+	195, // 328: pharos.v1.Control.ExplainPath:output_type -> pharos.v1.ExplainPathResponse
+	202, // 329: pharos.v1.Control.CompareRequests:output_type -> pharos.v1.CompareRequestsResponse
+	71,  // 330: pharos.v1.Control.Routing:output_type -> pharos.v1.RoutingResponse
+	85,  // 331: pharos.v1.Control.Members:output_type -> pharos.v1.MembersResponse
+	87,  // 332: pharos.v1.Control.CreateToken:output_type -> pharos.v1.CreateTokenResponse
+	89,  // 333: pharos.v1.Control.RemoveMember:output_type -> pharos.v1.RemoveMemberResponse
+	91,  // 334: pharos.v1.Control.ListOperators:output_type -> pharos.v1.ListOperatorsResponse
+	94,  // 335: pharos.v1.Control.RevokeOperator:output_type -> pharos.v1.RevokeOperatorResponse
+	98,  // 336: pharos.v1.Control.Rotate:output_type -> pharos.v1.RotateResponse
+	96,  // 337: pharos.v1.Control.Seal:output_type -> pharos.v1.SealResponse
+	101, // 338: pharos.v1.Control.CreateAPIToken:output_type -> pharos.v1.CreateAPITokenResponse
+	103, // 339: pharos.v1.Control.ListAPITokens:output_type -> pharos.v1.ListAPITokensResponse
+	106, // 340: pharos.v1.Control.RevokeAPIToken:output_type -> pharos.v1.RevokeAPITokenResponse
+	108, // 341: pharos.v1.Control.Drain:output_type -> pharos.v1.DrainResponse
+	112, // 342: pharos.v1.Control.Undrain:output_type -> pharos.v1.UndrainResponse
+	114, // 343: pharos.v1.Control.DrainSite:output_type -> pharos.v1.DrainSiteResponse
+	116, // 344: pharos.v1.Control.UndrainSite:output_type -> pharos.v1.UndrainSiteResponse
+	110, // 345: pharos.v1.Control.ExplainRemoval:output_type -> pharos.v1.ExplainRemovalResponse
+	120, // 346: pharos.v1.Control.ListServers:output_type -> pharos.v1.ListServersResponse
+	125, // 347: pharos.v1.Control.OperateServers:output_type -> pharos.v1.OperateServersResponse
+	170, // 348: pharos.v1.Control.TopClients:output_type -> pharos.v1.TopClientsResponse
+	166, // 349: pharos.v1.Control.Connections:output_type -> pharos.v1.ConnectionsResponse
+	174, // 350: pharos.v1.Control.Activity:output_type -> pharos.v1.ActivityResponse
+	159, // 351: pharos.v1.Control.Deny:output_type -> pharos.v1.DenyResponse
+	161, // 352: pharos.v1.Control.Allow:output_type -> pharos.v1.AllowResponse
+	163, // 353: pharos.v1.Control.ListDenied:output_type -> pharos.v1.ListDeniedResponse
+	184, // 354: pharos.v1.Control.ListCaches:output_type -> pharos.v1.ListCachesResponse
+	192, // 355: pharos.v1.Control.PurgeCache:output_type -> pharos.v1.PurgeCacheResponse
+	58,  // 356: pharos.v1.Control.ListCertificates:output_type -> pharos.v1.ListCertificatesResponse
+	60,  // 357: pharos.v1.Control.RenewCertificate:output_type -> pharos.v1.RenewCertificateResponse
+	188, // 358: pharos.v1.Control.WAFReport:output_type -> pharos.v1.WAFReportResponse
+	46,  // 359: pharos.v1.Control.GetRegistry:output_type -> pharos.v1.RegistryStatus
+	50,  // 360: pharos.v1.Control.AcceptRemoval:output_type -> pharos.v1.AcceptRemovalResponse
+	145, // 361: pharos.v1.Control.BeginDrill:output_type -> pharos.v1.BeginDrillResponse
+	148, // 362: pharos.v1.Control.RenewDrill:output_type -> pharos.v1.RenewDrillResponse
+	150, // 363: pharos.v1.Control.EndDrill:output_type -> pharos.v1.EndDrillResponse
+	156, // 364: pharos.v1.Control.InjectFault:output_type -> pharos.v1.FaultStatus
+	156, // 365: pharos.v1.Control.RenewFault:output_type -> pharos.v1.FaultStatus
+	156, // 366: pharos.v1.Control.RevertFault:output_type -> pharos.v1.FaultStatus
+	155, // 367: pharos.v1.Control.ListFaults:output_type -> pharos.v1.ListFaultsResponse
+	118, // 368: pharos.v1.Peer.Register:output_type -> pharos.v1.RegisterResponse
+	129, // 369: pharos.v1.Peer.WaitApplied:output_type -> pharos.v1.WaitAppliedResponse
+	131, // 370: pharos.v1.Peer.Submit:output_type -> pharos.v1.SubmitResponse
+	142, // 371: pharos.v1.Peer.Expel:output_type -> pharos.v1.ExpelResponse
+	54,  // 372: pharos.v1.Peer.NodeStatus:output_type -> pharos.v1.NodeStatusResponse
+	72,  // 373: pharos.v1.Peer.NodeRouting:output_type -> pharos.v1.NodeRoutingResponse
+	156, // 374: pharos.v1.Peer.NodeFault:output_type -> pharos.v1.FaultStatus
+	16,  // 375: pharos.v1.Peer.NodeTrial:output_type -> pharos.v1.NodeTrialResponse
+	91,  // 376: pharos.v1.Peer.NodeOperators:output_type -> pharos.v1.ListOperatorsResponse
+	171, // 377: pharos.v1.Peer.NodeClients:output_type -> pharos.v1.NodeClientsResponse
+	166, // 378: pharos.v1.Peer.NodeConnections:output_type -> pharos.v1.ConnectionsResponse
+	179, // 379: pharos.v1.Peer.NodeActivity:output_type -> pharos.v1.NodeActivityResponse
+	196, // 380: pharos.v1.Peer.NodePath:output_type -> pharos.v1.PathExplanation
+	206, // 381: pharos.v1.Peer.NodeRequests:output_type -> pharos.v1.NodeRequestsResponse
+	185, // 382: pharos.v1.Peer.NodeCaches:output_type -> pharos.v1.NodeCachesResponse
+	193, // 383: pharos.v1.Peer.NodePurge:output_type -> pharos.v1.NodePurgeResponse
+	189, // 384: pharos.v1.Peer.NodeWAFReport:output_type -> pharos.v1.NodeWAFReportResponse
+	35,  // 385: pharos.v1.Peer.NodeAudit:output_type -> pharos.v1.NodeAuditResponse
+	40,  // 386: pharos.v1.Peer.NodeLogs:output_type -> pharos.v1.NodeLogsResponse
+	133, // 387: pharos.v1.Peer.Build:output_type -> pharos.v1.BuildResponse
+	135, // 388: pharos.v1.Peer.Standing:output_type -> pharos.v1.StandingResponse
+	136, // 389: pharos.v1.Peer.ExchangeCertificates:output_type -> pharos.v1.KnownCertificates
+	138, // 390: pharos.v1.Peer.ShareCertificates:output_type -> pharos.v1.ShareCertificatesResponse
+	140, // 391: pharos.v1.Peer.Vouch:output_type -> pharos.v1.VouchResponse
+	315, // [315:392] is the sub-list for method output_type
+	238, // [238:315] is the sub-list for method input_type
+	238, // [238:238] is the sub-list for extension type_name
+	238, // [238:238] is the sub-list for extension extendee
+	0,   // [0:238] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_pharosv1_pharos_proto_init() }
@@ -17171,18 +17253,18 @@ func file_cluster_api_pharosv1_pharos_proto_init() {
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[25].OneofWrappers = []any{}
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[28].OneofWrappers = []any{}
 	file_cluster_api_pharosv1_pharos_proto_msgTypes[51].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[68].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[123].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[155].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[166].OneofWrappers = []any{}
-	file_cluster_api_pharosv1_pharos_proto_msgTypes[200].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[69].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[124].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[156].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[167].OneofWrappers = []any{}
+	file_cluster_api_pharosv1_pharos_proto_msgTypes[201].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_pharosv1_pharos_proto_rawDesc), len(file_cluster_api_pharosv1_pharos_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   212,
+			NumMessages:   213,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -30,7 +30,9 @@ func (p *Preparer) affordable(document []byte, need uint64) error {
 
 // leastMemory returns the member with the least memory, and its bytes. They are 0 if no member's memory is known.
 func (p *Preparer) leastMemory() (who string, has uint64) {
-	who, has = p.Identity.Name(), p.memory
+	if p.memory != nil {
+		who, has = p.Identity.Name(), p.memory()
+	}
 	state := p.Cluster.State()
 	for _, m := range p.liveness.Members() {
 		if _, member := state.Members[m.Name]; member && m.Memory > 0 && (has == 0 || m.Memory < has) {

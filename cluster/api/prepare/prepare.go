@@ -36,7 +36,7 @@ type Preparer struct {
 	redactor *redact.Redactor
 	builds   *compat.Builds
 	refusals []config.Refusals // this node's own checks; at most one element
-	memory   uint64            // bytes that this node may use; 0 if unknown
+	memory   func() uint64     // see api.Config.Memory; may be nil
 	expect   func(heap uint64) // see api.Config.ExpectHeap; may be nil
 
 	validator incremental.Validator // checks edits, and what other members have parsed
@@ -48,7 +48,10 @@ type Preparer struct {
 }
 
 // New makes a Preparer. It starts nothing.
-func New(h host.Host, liveness peers.Liveness, redactor *redact.Redactor, builds *compat.Builds, refusals []config.Refusals, memory uint64, expect func(heap uint64)) *Preparer {
+func New(
+	h host.Host, liveness peers.Liveness, redactor *redact.Redactor, builds *compat.Builds, refusals []config.Refusals,
+	memory func() uint64, expect func(heap uint64),
+) *Preparer {
 	return &Preparer{Host: h, liveness: liveness, redactor: redactor, builds: builds, refusals: refusals, memory: memory, expect: expect, parsing: make(chan struct{}, 1)}
 }
 

@@ -130,6 +130,7 @@ type Status struct {
 	InFlight        int64      `json:"in_flight"`
 	// OldProcessConnections is the part of Connections that processes from before an upgrade still serve.
 	OldProcessConnections int64        `json:"old_process_connections,omitempty"`
+	Resources             *Resources   `json:"resources,omitempty"`
 	Steering              *Steering    `json:"steering,omitempty"`
 	CertificateEnds       *time.Time   `json:"certificate_ends,omitempty"`
 	AuthorityEnds         *time.Time   `json:"authority_ends,omitempty"`
@@ -156,6 +157,7 @@ func StatusOf(s *pharosv1.StatusResponse) Status {
 		OldProcessConnections: n.GetOldProcessConnections(),
 		VIPs:                  cli.Map(n.GetVips(), vipOf), Listeners: cli.Map(n.GetListeners(), listenerOf), Pools: cli.Map(n.GetPools(), poolOf),
 		Steering:        steeringOf(n.GetSteering()),
+		Resources:       resourcesOf(n.GetResources()),
 		CertificateEnds: cli.Timestamp(n.GetCertificateEnds()), AuthorityEnds: cli.Timestamp(n.GetAuthorityEnds()),
 		Sessions: SessionsOf(n.GetSessions()), Members: MembersOf(s.GetMembers()), Certificates: CertificatesOf(n.GetCertificates()),
 		Registry: RegistryOf(s.GetRegistry()), Kubernetes: cli.Map(s.GetKubernetes(), kubernetesOf),

@@ -48,6 +48,7 @@ func (v Status) Table(w io.Writer) {
 		cli.Row(w, "software", v.SoftwareVersion)
 	}
 	cli.Row(w, "engine", v.Engine)
+	v.Resources.rows(w)
 	cli.Row(w, "started", cli.Time(v.Started))
 	cli.Row(w, "leader", cmp.Or(v.Leader, "none: the configuration cannot be changed; traffic is still served"))
 	cli.Row(w, "version", fmt.Sprintf("%d, running %d", v.Version, v.AppliedVersion))
