@@ -203,7 +203,10 @@ func (n *Node) newDataPlane() (err error) {
 	n.copies = &pairs.Copies{Dir: filepath.Join(n.opts.Dir, "certificates"), Sealer: n.identity}
 	n.steering = steer.New(steer.Config{Logger: n.logger})
 	n.quic = &steering.QUIC{Self: n.config, Identity: n.identity, Steering: n.steering}
+	shared := newSharedPorts(n.opts.Dir, n.logger)
 	options := proxy.Options{
+		SharedPorts: shared,
+
 		Logger: n.logger, Node: n.config.Name, Engine: choice.Kind(n.config.Engine), AccessLog: n.access, Cluster: n.quic.Cluster,
 		ListDir: filepath.Join(n.opts.Dir, "networks"), Pairs: n.copies, Learned: limits.LoadLearned(n.opts.Dir, time.Now()),
 	}
@@ -223,7 +226,7 @@ func (n *Node) newDataPlane() (err error) {
 	n.forwarding = forward.New(forward.Config{Logger: n.logger})
 	n.names = discovery.NewResolver(n.opts.Dir, n.logger)
 	n.nodes = discovery.NewNodes(n.opts.Dir, n.config, n.logger)
-	n.selfCheck = newSelfCheck(n.proxy, n.forwarding, n.opts.Dir, n.logger)
+	n.selfCheck = newSelfCheck(n.proxy, n.forwarding, n.checkFirewall, n.opts.Dir, n.logger)
 	n.holder = n.newHolder()
 	n.denylist = denylist.New(n.proxy, n.logger)
 	uplinks, err := uplink.Load(n.opts.Dir)
@@ -237,7 +240,7 @@ func (n *Node) newDataPlane() (err error) {
 		SaveDraining: func(d bool) error { return datadir.SaveDraining(n.opts.Dir, d) },
 		Draining:     draining,
 		SelfCheck:    n.selfCheck,
-		Ports:        n.ports,
+		Ports:        &sharingFilter{Filter: n.ports, shared: shared},
 		Holder:       n.holder,
 		Steering:     n.steering,
 		Forwarding:   n.forwarding,

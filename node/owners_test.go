@@ -154,7 +154,7 @@ func TestOwnersShareAListenerUnderThePlatformsGuards(t *testing.T) {
 func TestAnOwnersPortInUseFailsOnlyItsOwnChange(t *testing.T) {
 	s := newSharedNode(t)
 	s.apply("shop", s.document("shop", "old shop", 1000))
-	other, err := net.Listen("tcp4", ":1001")
+	other, err := net.Listen("tcp4", "198.51.100.1:1001")
 	if err != nil {
 		t.Fatal(err)
 	}

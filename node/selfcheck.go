@@ -10,11 +10,11 @@ import (
 	"github.com/pharos-lb/pharos/proxy/xdp/forward"
 )
 
-// newSelfCheck returns a self-check that checks a proxy, the kernel's forwarding, and the disk of a
+// newSelfCheck returns a self-check that checks a proxy, the kernel's forwarding, the machine's firewall, and the disk of a
 // directory.
-func newSelfCheck(p *proxy.Proxy, kernel *forward.Forwarding, dir string, logger *slog.Logger) *probe.SelfCheck {
+func newSelfCheck(p *proxy.Proxy, kernel *forward.Forwarding, firewall probe.Firewall, dir string, logger *slog.Logger) *probe.SelfCheck {
 	return probe.New(probe.Config{
-		Forward: askKernel(kernel), Detached: kernel.Detached,
+		Forward: askKernel(kernel), Detached: kernel.Detached, Firewall: firewall,
 		Ports: probePorts{p}, Answers: probe.Answers{Word: proxy.ProbeWord, Status: proxy.ProbeStatus},
 		Beat: p.Beat, Waiting: p.Waiting, Backlogged: p.Backlogged, Saturated: p.Saturated, Dir: dir, Logger: logger,
 	})

@@ -82,7 +82,7 @@ func targetsOf(p *proxy.Proxy, interval, timeout time.Duration) []probe.Target {
 
 // watchOver runs a self-check on a proxy until the test ends.
 func watchOver(t testing.TB, p *proxy.Proxy) *probe.SelfCheck {
-	v := newSelfCheck(p, nil, t.TempDir(), slog.New(slog.DiscardHandler))
+	v := newSelfCheck(p, nil, nil, t.TempDir(), slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() { defer close(done); _ = v.Run(ctx) }()

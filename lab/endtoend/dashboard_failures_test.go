@@ -110,7 +110,7 @@ func (a ann) stopsOwnNode(v visitor) {
 func (a ann) takesPort(v visitor) {
 	var squatter net.Listener
 	err := a.lab.Within("n3", func() (err error) {
-		squatter, err = net.Listen("tcp", ":8090")
+		squatter, err = net.Listen("tcp", "198.51.100.1:8090")
 		return err
 	})
 	if err != nil {
