@@ -137,7 +137,7 @@ func (a nodeAPI) WaitApplied(ctx context.Context, revision uint64) (applied uint
 		applyError = failure.Error()
 	} else if err == nil {
 		a.n.reconciler.SettleRetired(revision)
-		err = a.n.denylist.Wait(ctx, revision)
+		err = cmp.Or(a.n.denylist.Wait(ctx, revision), a.n.reconciler.WaitNetwork(ctx, revision))
 	}
 	return applied, applyError, err
 }

@@ -45,4 +45,5 @@ func TestRotationsUnderLoad(t *testing.T) {
 		t.Errorf("nodes took others for dead %d times", after-before)
 	}
 	t.Run("BGP sessions restart in turns", func(t *testing.T) { s.t = t; newHoldTime(t, s) })
+	t.Run("a mistake in the neighbors costs no traffic", func(t *testing.T) { s.t = t; mistakesInTheNeighbors(t, s) })
 }

@@ -108,7 +108,7 @@ func TestTwoUplinks(t *testing.T) {
 	r.chapter("routers", "no change cuts the cluster off", func() {
 		r.put("none.yaml", strings.Replace(document, "asn: external", "asn: external, announce_node: false", 2))
 		r.put("wrong.yaml", strings.Replace(document, "asn: external", "asn: 64999", 2))
-		r.does("n1", "pharos apply -f wrong.yaml --wait")
+		r.does("n1", "! pharos apply -f wrong.yaml --wait", "64999")
 		r.sees("n1", "pharos get announcements", "20 of 24 are announced")
 		r.does("n1", "pharos apply -f cluster.yaml --wait")
 		whole()

@@ -139,6 +139,9 @@ func (r *Reporter) OwnerErrors() map[string]string {
 	for owner, err := range v.OwnerFailures {
 		all[owner] = err.Error()
 	}
+	if err := v.Network.Failure; err != nil {
+		all[config.Platform] = err.Error()
+	}
 	return all
 }
 
@@ -174,7 +177,8 @@ func (r *Reporter) Metrics() metrics.Snapshot {
 	leader, _ := r.Store.Leader()
 	sessions, held := r.Speaker.Status(), r.Holder.Status()
 	s := metrics.Snapshot{
-		Version: r.Version, Applied: v.Version, Failing: v.Failure != nil || len(v.OwnerFailures) > 0, Draining: v.Draining, HasLeader: leader != "", Outdated: r.Store.Outdated() != nil,
+		Version: r.Version, Applied: v.Version, Failing: v.Failure != nil || len(v.OwnerFailures) > 0 || v.Network.Failure != nil,
+		Draining: v.Draining, HasLeader: leader != "", Outdated: r.Store.Outdated() != nil,
 		VIPs: make(map[string]bool, len(v.Config.VIPs)), Ranks: map[string]int{}, Sessions: sessions, Sender: r.Speaker.Sender(), Proxy: r.reported(r.Reconciler.RetiredWork()),
 		Held: held, Leases: r.Leases.Lateness(), Steering: r.Steering.Status(), Denied: r.Denylist.Dropped(), Forwarding: r.Forwarding.Status(),
 		Caches: cachesOf(v.Config, cache.Shared().Usage()), Firewalls: firewallsOf(v.Config, waf.Shared().Usage()),
