@@ -37,6 +37,7 @@ import (
 	"github.com/pharos-lb/pharos/node/nodefile"
 	"github.com/pharos-lb/pharos/node/probe"
 	"github.com/pharos-lb/pharos/node/reconcile"
+	"github.com/pharos-lb/pharos/node/rollout"
 	"github.com/pharos-lb/pharos/node/status"
 	"github.com/pharos-lb/pharos/node/status/otlp"
 	"github.com/pharos-lb/pharos/node/steering"
@@ -251,6 +252,9 @@ func (n *Node) newDataPlane() (err error) {
 
 		Substitutes:     reconcile.LoadSubstitutes(n.opts.Dir, n.logger),
 		SaveSubstitutes: func(s reconcile.Substitutes) { reconcile.SaveSubstitutes(n.opts.Dir, s, n.logger) },
+
+		Rollout:     reconcile.LoadRollout(n.opts.Dir, n.logger),
+		SaveRollout: func(s rollout.State) { reconcile.SaveRollout(n.opts.Dir, s, n.logger) },
 
 		Uplinks: uplinks,
 		SaveUplinks: func(proven []config.Neighbor) {
