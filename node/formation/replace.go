@@ -1,6 +1,7 @@
 package formation
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,6 +22,19 @@ func replaceFile(dir string) string { return filepath.Join(formingDir(dir), "rep
 func Replacing(dir string) bool {
 	_, err := os.Stat(replaceFile(dir))
 	return err == nil
+}
+
+// Runs reports whether a process has the log of the node in dir open.
+func Runs(dir string) bool { return errors.Is(store.Unused(dir), store.ErrInUse) }
+
+// Unused reports whether the log of a stopped node certainly has no other member, and has never had a configuration.
+func Unused(dir string, file nodefile.Config) bool {
+	applied, _, _ := store.LoadApplied(dir) // It only saves reading the log.
+	if applied.Snapshot.Version > 0 || !store.Opened(dir) {
+		return false
+	}
+	state, err := store.Peek(store.Config{Dir: dir, Name: file.Name, Address: file.Address})
+	return err == nil && len(state.Members) == 1 && state.Snapshot.Version == 0
 }
 
 // BeginReplace keeps the node in dir from starting again. The caller stops the node, and calls FinishReplace or cancel.

@@ -16,7 +16,6 @@ import (
 	"github.com/pharos-lb/pharos/cluster/api/client"
 	"github.com/pharos-lb/pharos/cluster/api/pharosv1"
 	"github.com/pharos-lb/pharos/cluster/api/setup"
-	"github.com/pharos-lb/pharos/cluster/store"
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 	"github.com/pharos-lb/pharos/node/formation"
 	"github.com/pharos-lb/pharos/node/handover"
@@ -61,13 +60,11 @@ func (n *occupant) differs(in formation.Input) bool {
 
 // unused reports whether the node's cluster certainly has no other member, and has never had a configuration.
 func (n *occupant) unused() bool {
-	applied, _, _ := store.LoadApplied(n.o.Dir) // It only saves reading the log.
-	if len(n.file.Peers) > 0 || applied.Snapshot.Version > 0 || !store.Opened(n.o.Dir) {
+	if len(n.file.Peers) > 0 {
 		return false
 	}
-	state, err := store.Peek(store.Config{Dir: n.o.Dir, Name: n.file.Name, Address: n.file.Address})
-	if !errors.Is(err, store.ErrInUse) {
-		return err == nil && len(state.Members) == 1 && state.Snapshot.Version == 0
+	if !formation.Runs(n.o.Dir) {
+		return formation.Unused(n.o.Dir, n.file)
 	}
 	// Only a leader has applied its whole log. Get waits for that.
 	if !awaitLeader(n.o, n.cmd, n.file.Address) {
@@ -125,7 +122,7 @@ func (n *occupant) replace() error {
 
 // setAside finishes a replacement. It calls cancel if the node cannot be told to stop.
 func (n *occupant) setAside(cancel func() error) error {
-	if errors.Is(store.Unused(n.o.Dir), store.ErrInUse) || n.pid() > 0 {
+	if formation.Runs(n.o.Dir) || n.pid() > 0 {
 		if err := n.stop(cancel); err != nil {
 			return err
 		}
