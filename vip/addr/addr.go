@@ -49,11 +49,13 @@ type Manager struct {
 	mu sync.Mutex
 	// ours has the addresses in the record: all that this Manager has added or was
 	// about to add. The record is written before an address is added and after one is
-	// removed, so it always includes all VIPs of this node on the interface.
+	// removed, so it includes all VIPs of this node on the interface, except marked ones.
 	ours    map[netip.Addr]bool
 	wanted  map[netip.Addr]bool
 	changed []setting  // settings that Prepare has changed, in order
 	late    chan error // It gets the result of a write that prune has not waited for. Mostly it is nil.
+
+	unwritable bool // The last write of the record has failed.
 
 	changes  atomic.Uint64 // Watch counts the kernel's notifications here. It is 0 while Watch does not run.
 	complete uint64        // No address was missing at this count. It is 0 if that is not known.
@@ -130,14 +132,26 @@ func New(c Config) *Manager {
 func (m *Manager) CleanUp() (removed []netip.Addr, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	left, err := m.record.read()
-	if err != nil {
+	if err := m.inherit(); err != nil {
 		return nil, err
 	}
-	for _, a := range left {
+	return m.reconcile(nil)
+}
+
+// inherit makes the addresses of earlier processes this one's.
+func (m *Manager) inherit() error {
+	recorded, err := m.record.read()
+	if err != nil {
+		return err
+	}
+	unrecorded, err := link.Whole(marked)
+	if err != nil {
+		return err
+	}
+	for _, a := range slices.Concat(recorded, unrecorded) {
 		m.ours[a] = true
 	}
-	return m.reconcile(nil)
+	return nil
 }
 
 // Reconcile makes want the set of VIPs on the interface. It adds missing addresses,
@@ -211,15 +225,11 @@ func (m *Manager) reconcile(want []netip.Addr) (removed []netip.Addr, err error)
 	for _, a := range d.add {
 		m.ours[a] = true
 	}
+	add := func(a netip.Addr) error { return netlink.AddrAdd(link, hostAddr(a)) }
 	if len(d.add) > 0 {
 		m.awaitLate()
-		if err := m.record.write(m.ours); err != nil {
-			for _, a := range d.add {
-				delete(m.ours, a)
-			}
-			// Without a record, add nothing, but still remove addresses.
-			errs = append(errs, err)
-			d.add = nil
+		if m.record.write(m.ours) != nil {
+			add = func(a netip.Addr) error { return addMarked(link.Attrs().Index, a) }
 		}
 	}
 	cover := func() {
@@ -240,7 +250,7 @@ func (m *Manager) reconcile(want []netip.Addr) (removed []netip.Addr, err error)
 		m.log.Info("VIP removed", "address", a.String(), "link", m.link)
 	}
 	for _, a := range d.add {
-		if err := netlink.AddrAdd(link, hostAddr(a)); err != nil {
+		if err := add(a); err != nil {
 			// This may also mean that another program has just added the address.
 			delete(m.ours, a)
 			if errors.Is(err, fs.ErrExist) {
@@ -255,11 +265,11 @@ func (m *Manager) reconcile(want []netip.Addr) (removed []netip.Addr, err error)
 		delete(m.ours, a)
 	}
 	cover()
-	// Do this even if nothing has changed, so that the first run detects at once if
-	// the record cannot be written.
-	if err := m.prune(m.record.write); err != nil {
-		errs = append(errs, err)
+	failure := m.prune(m.record.write)
+	if failure != nil && !m.unwritable {
+		m.log.Warn("the VIPs cannot be recorded, so new ones are marked in the kernel", "error", failure)
 	}
+	m.unwritable = failure != nil
 	return removed, errors.Join(errs...)
 }
 

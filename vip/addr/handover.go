@@ -1,6 +1,10 @@
 package addr
 
-import "net/netip"
+import (
+	"maps"
+	"net/netip"
+	"slices"
+)
 
 // Raised is a kernel setting that Prepare has raised. Each process hands it over
 // to the next, and the last one restores it.
@@ -30,16 +34,12 @@ func (m *Manager) HandOver() []Raised {
 func (m *Manager) Adopt(raised []Raised) ([]netip.Addr, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	left, err := m.record.read()
-	if err != nil {
+	if err := m.inherit(); err != nil {
 		return nil, err
-	}
-	for _, a := range left {
-		m.ours[a] = true
 	}
 	m.changed = nil
 	for _, r := range raised {
 		m.changed = append(m.changed, setting{r.Key, r.Before})
 	}
-	return left, nil
+	return slices.SortedFunc(maps.Keys(m.ours), netip.Addr.Compare), nil
 }

@@ -148,14 +148,22 @@ func TestCorruptRecordRemovesNothing(t *testing.T) {
 	}
 }
 
-func TestNothingIsAddedWithoutARecord(t *testing.T) {
+func TestVIPsThatCannotBeRecordedAreServedAndCleanedUp(t *testing.T) {
 	inNamespace(t)
-	m := New(Config{StateFile: filepath.Join(t.TempDir(), "missing", "vips.json")})
-	err := m.Reconcile(addrs("198.51.100.1"))
-	if _, ok := errors.AsType[*RecordError](err); !ok {
+	if err := New(Config{StateFile: stateFile(t)}).Reconcile(addrs("198.51.100.9")); err != nil { // another program's
+		t.Fatal(err)
+	}
+	unwritable, want := Config{StateFile: filepath.Join(t.TempDir(), "missing", "vips.json")}, addrs("198.51.100.1", "2001:db8::1")
+	if err := New(unwritable).Reconcile(want); err != nil {
 		t.Errorf("Reconcile: %v", err)
 	}
-	if got := globals(t, "lo"); len(got) > 0 {
+	if got, err := New(unwritable).Adopt(nil); err != nil || !slices.Equal(got, want) {
+		t.Errorf("Adopt: %v, %v", got, err)
+	}
+	if removed, err := New(unwritable).CleanUp(); err != nil || !slices.Equal(removed, want) {
+		t.Errorf("CleanUp: %v, %v", removed, err)
+	}
+	if got := globals(t, "lo"); !slices.Equal(got, []string{"198.51.100.9"}) {
 		t.Errorf("lo has %v", got)
 	}
 }

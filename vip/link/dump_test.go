@@ -13,7 +13,7 @@ func TestAListThatChangesIsReadAgain(t *testing.T) {
 		err            error
 	}{{0, 1, nil}, {3, 4, nil}, {1000, dumpTries, netlink.ErrDumpInterrupted}} {
 		reads := 0
-		list, err := whole(func() ([]int, error) {
+		list, err := Whole(func() ([]int, error) {
 			if reads++; reads <= row.changes {
 				return nil, netlink.ErrDumpInterrupted
 			}

@@ -109,9 +109,9 @@ func (i Interface) unfit(a netip.Addr) string {
 // dumpTries limits how often a list is read, since a machine may change its interfaces without a pause.
 const dumpTries = 10
 
-// whole reads a list from the kernel. If the list changes meanwhile, entries may be missing, and the
-// kernel says so (NLM_F_DUMP_INTR). Then whole reads it again.
-func whole[T any](dump func() ([]T, error)) (list []T, err error) {
+// Whole reads a list from the kernel. If the list changes meanwhile, entries may be missing, and the
+// kernel says so (NLM_F_DUMP_INTR). Then Whole reads it again.
+func Whole[T any](dump func() ([]T, error)) (list []T, err error) {
 	for range dumpTries {
 		if list, err = dump(); !errors.Is(err, netlink.ErrDumpInterrupted) {
 			break
@@ -121,9 +121,9 @@ func whole[T any](dump func() ([]T, error)) (list []T, err error) {
 }
 
 // Links returns the kernel's entries for all interfaces of this network namespace.
-func Links() ([]netlink.Link, error) { return whole(netlink.LinkList) }
+func Links() ([]netlink.Link, error) { return Whole(netlink.LinkList) }
 
 // Addresses returns the kernel's entries for all addresses of this network namespace.
 func Addresses() ([]netlink.Addr, error) {
-	return whole(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
+	return Whole(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
 }
