@@ -6869,7 +6869,8 @@ type Member struct {
 	NeedsUpgrade    bool                   `protobuf:"varint,12,opt,name=needs_upgrade,json=needsUpgrade,proto3" json:"needs_upgrade,omitempty"`         // the cluster's log has what its build cannot read
 	LogFailed       bool                   `protobuf:"varint,13,opt,name=log_failed,json=logFailed,proto3" json:"log_failed,omitempty"`                  // it has no log that works, and does not vote: its own status says why
 	SoftwareVersion string                 `protobuf:"bytes,18,opt,name=software_version,json=softwareVersion,proto3" json:"software_version,omitempty"` // the version of Pharos that it runs; empty if that is unknown
-	// The remaining fields are set only if the request asks for problems.
+	// The remaining fields are set only if the request asks for problems. Otherwise, problems has only the ports on which the
+	// member does not answer.
 	Problems      []string `protobuf:"bytes,14,rep,name=problems,proto3" json:"problems,omitempty"`        // why the node is not ready or runs an older version, and its warnings, each as a sentence
 	Error         string   `protobuf:"bytes,15,opt,name=error,proto3" json:"error,omitempty"`              // why it could not be asked
 	Leaving       bool     `protobuf:"varint,16,opt,name=leaving,proto3" json:"leaving,omitempty"`         // its drain has not finished
