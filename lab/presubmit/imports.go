@@ -45,8 +45,10 @@ func keptApart() map[string][]string {
 // pure lists the packages that only make decisions and do no I/O. Only their tests, and packages of
 // test helpers, may use the forbidden imports.
 func pure() (folders, forbidden []string) {
-	return []string{"cluster/config", "cluster/fsm", "cluster/canary", "node/announce", "node/kubernetes/translate", "node/rollout",
-			"proxy/policy", "vip/owner", "lab/drill/oracle", "lab/drill/mix/plan", "lab/drill/mix/judge"},
+	return []string{
+			"cluster/config", "cluster/fsm", "cluster/canary", "node/announce", "node/kubernetes/translate", "node/rollout",
+			"proxy/policy", "vip/owner", "lab/drill/oracle", "lab/drill/mix/plan", "lab/drill/mix/judge",
+		},
 		[]string{"net/http", "os", "os/exec", "syscall", "log", "log/slog", "golang.org/x/sys/unix"}
 }
 
