@@ -120,6 +120,7 @@ func (r *reader) losesPowerInADrill() {
 	r.does("n3", `mkdir before-the-drill; mv "$PHAROS_DIR"/* way-back.json before-the-drill; mv before-the-drill "$PHAROS_DIR"`)
 	// A file refuses connections, as the socket of a killed holder does.
 	r.does("n3", `touch "$PHAROS_DIR/fault.sock"`)
+	r.does("n3", `chown -R --reference="$PHAROS_DIR" "$PHAROS_DIR"`) // A real drill writes its files as the node's user.
 
 	r.starts("n3")
 	r.awaitVoters(3)
