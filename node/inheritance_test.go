@@ -61,12 +61,18 @@ func TestStoredExceptionsStayUntilADocumentSaysOtherwise(t *testing.T) {
 		t.Errorf("the export has made version %d of %d", version, stored)
 	}
 	s.wants(asStored)
-	edit := &pharosv1.SetRequest{Path: "listeners.web.routes.help.respond.content_type", Value: new("text/html"), Wait: true, WaitTimeout: durationpb.New(patience)}
+	edit := &pharosv1.SetRequest{
+		Path: "listeners.web.routes.help.respond.content_type", Value: new("text/html"), Wait: true,
+		WaitTimeout: durationpb.New(patience),
+	}
 	if _, err := s.api.Set(t.Context(), edit); err != nil {
 		t.Fatal(err)
 	}
 	s.wants(asStored)
-	for _, refused := range []*pharosv1.ApplyRequest{{Document: []byte(platform), DryRun: true}, {Document: []byte(platform), Base: new(uint64(1))}} {
+	for _, refused := range []*pharosv1.ApplyRequest{
+		{Document: []byte(platform), DryRun: true},
+		{Document: []byte(platform), Base: new(uint64(1))},
+	} {
 		if _, err := s.api.Apply(t.Context(), refused); (err == nil) != refused.GetDryRun() {
 			t.Errorf("dry run %t: %v", refused.GetDryRun(), err)
 		}
@@ -77,7 +83,10 @@ func TestStoredExceptionsStayUntilADocumentSaysOtherwise(t *testing.T) {
 
 	// The same document now means inheritance, but only for its owner.
 	base := s.node.store.State().Snapshot.Version
-	if _, err := s.api.Apply(t.Context(), &pharosv1.ApplyRequest{Document: []byte(platform), Base: &base, Wait: true, WaitTimeout: durationpb.New(patience)}); err != nil {
+	if _, err := s.api.Apply(t.Context(), &pharosv1.ApplyRequest{
+		Document: []byte(platform), Base: &base, Wait: true,
+		WaitTimeout: durationpb.New(patience),
+	}); err != nil {
 		t.Fatal(err)
 	}
 	inherited := map[string]string{"own.example/staff/help": "503", "shop.example/staff/help": "help"}
@@ -91,7 +100,8 @@ func TestStoredExceptionsStayUntilADocumentSaysOtherwise(t *testing.T) {
 	s.wants(inherited)
 
 	// A version from before means what it did.
-	if _, err := s.api.Apply(t.Context(), &pharosv1.ApplyRequest{OfVersion: &stored, Wait: true, WaitTimeout: durationpb.New(patience)}); err != nil {
+	if _, err := s.api.Apply(t.Context(),
+		&pharosv1.ApplyRequest{OfVersion: &stored, Wait: true, WaitTimeout: durationpb.New(patience)}); err != nil {
 		t.Fatal(err)
 	}
 	s.wants(asStored)

@@ -23,7 +23,8 @@ const startDescriptors = 64
 func checkDescriptors() error {
 	open, limit, err := budget.CountDescriptors() // After an error, all count as open.
 	if free := limit - open; free < startDescriptors {
-		return fmt.Errorf("%d file descriptors are free, but a node needs %d: %w", free, startDescriptors, cmp.Or[error](err, syscall.EMFILE))
+		return fmt.Errorf("%d file descriptors are free, but a node needs %d: %w", free, startDescriptors,
+			cmp.Or[error](err, syscall.EMFILE))
 	}
 	return nil
 }

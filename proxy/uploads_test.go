@@ -163,7 +163,8 @@ func TestMixedStreamsOnOneConnection(t *testing.T) {
 					}
 					group.Go(func() {
 						target := fmt.Sprintf("%s?size=%d&n=%d", m.kind, m.size, i)
-						if err := m.run(t.Context(), c, "http://"+listening(p)+target, server.gate); err != nil || server.count(target) > 1 {
+						if err := m.run(t.Context(), c, "http://"+listening(p)+target, server.gate); err != nil ||
+							server.count(target) > 1 {
 							t.Errorf("%+v has reached the server %d times: %v", m, server.count(target), err)
 						}
 					})

@@ -18,7 +18,8 @@ func TestInheritanceWaitsForAllMembers(t *testing.T) {
 		Unmigrated: func(next, _ config.Config) (config.Config, bool) { return next, false },
 	}
 	apply := func() error {
-		_, err := h.client(t, "n1", "n1").Apply(t.Context(), &pharosv1.ApplyRequest{Document: []byte("vips: [{name: web, addresses: [198.51.100.1], without_listener: true}]")})
+		_, err := h.client(t, "n1", "n1").Apply(t.Context(),
+			&pharosv1.ApplyRequest{Document: []byte("vips: [{name: web, addresses: [198.51.100.1], without_listener: true}]")})
 		return err
 	}
 	h.runsOlder(t, "n2")

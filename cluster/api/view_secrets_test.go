@@ -81,7 +81,8 @@ func TestViewCannotOpenACredentialAsRules(t *testing.T) {
 func TestErrorsDoNotQuoteSealedRules(t *testing.T) {
 	identity, secret := newTestCluster(t).members["n1"].identity, newCredential()
 	quoting := func(c config.Config) diag.FieldErrors {
-		return diag.FieldErrors{{Path: "listeners[0].waf.rules", Message: "unknown operator " + strings.Fields(c.Listeners[0].WAF.Rules)[3]}}
+		return diag.FieldErrors{{Path: "listeners[0].waf.rules", Message: "unknown operator " +
+			strings.Fields(c.Listeners[0].WAF.Rules)[3]}}
 	}
 	document := withRules(identity.SealSecret(credential.Purpose, scannerRule(secret)))
 	_, err := config.ParseWith(identity.OpenSecret, "f", []byte(document), quoting)

@@ -102,7 +102,8 @@ func TestASnapshotWithKubernetes(t *testing.T) {
 	if err := errors.Join(err, errStored); err != nil {
 		t.Fatal(err)
 	}
-	if formatOf(s) != previousFormat || !bytes.Equal(snapshotOf(t, stored), snapshotOf(t, s)) || !reflect.DeepEqual(stored.Endpoints, s.Endpoints) || !reflect.DeepEqual(stored.Kubernetes, s.Kubernetes) {
+	if formatOf(s) != previousFormat || !bytes.Equal(snapshotOf(t, stored), snapshotOf(t, s)) ||
+		!reflect.DeepEqual(stored.Endpoints, s.Endpoints) || !reflect.DeepEqual(stored.Kubernetes, s.Kubernetes) {
 		t.Errorf("got\n%s\nwant\n%s", snapshotOf(t, stored), snapshotOf(t, s))
 	}
 }

@@ -127,7 +127,10 @@ func fixture11(t testing.TB, s State) State {
 	cfg := s.Snapshot.Config.Clone()
 	cfg.Listeners[0].Routes[0].Limits = []config.RouteLimit{}
 	cfg.Listeners[0].Routes[0].WAF = &config.WAF{Exclude: []config.WAFExclusion{}, Responses: new(false)}
-	return applied(t, s, Command{At: noon.Add(time.Minute), Inherit: true, Note: &Note{Keep: 10, Fine: true}, ApplyConfig: &ApplyConfig{Config: cfg}})
+	return applied(t, s, Command{
+		At: noon.Add(time.Minute), Inherit: true, Note: &Note{Keep: 10, Fine: true},
+		ApplyConfig: &ApplyConfig{Config: cfg},
+	})
 }
 
 // The history of format 7 has only whole objects. It continues with fine patches, and needs no conversion.

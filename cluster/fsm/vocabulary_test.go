@@ -152,7 +152,11 @@ func TestWhatAnOlderBuildLacks(t *testing.T) {
 		{"a state of servers", "command.operate_servers.state", `text words:"draining"`, Command{OperateServers: &OperateServers{Servers: []string{server}, State: &maintenance}}, []string{"command.operate_servers.state: maintenance"}},
 		{"what a command leaves in the state", "state.revoked", "", Command{RevokeOperator: &RevokeOperator{Name: "eve"}}, []string{"state.revoked"}},
 		{"a format of entries", "command", `keys format:"0"`, apply, []string{"entries of format 1"}},
-		{"a format of snapshots", "state", `keys format:"10"`, Command{ApplyConfig: apply.ApplyConfig, Inherit: true}, []string{"snapshots of format 11"}},
+		{
+			"a format of snapshots", "state", `keys format:"10"`,
+			Command{ApplyConfig: apply.ApplyConfig, Inherit: true},
+			[]string{"snapshots of format 11"},
+		},
 		{"a format of snapshots that is not needed", "state", `keys format:"10"`, apply, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -57,13 +57,15 @@ func TestACommandRunsUnderTheUnit(t *testing.T) {
 			[]string{
 				"Uid: 65520 65520 65520 65520 Gid: 65520 65520 65520 65520", "CapEff: 0000008000002000 CapBnd: 0000008000002020",
 				"CapAmb: 0000008000002000 NoNewPrivs: 1", " 900 files", "locked memory 65536 65536", "write: <nil>", "chmod: <nil> <nil>",
-				"secret: no such file", "openat2: <nil>", "raw: <nil>", "netlink: address family not supported", "adjtimex: permission denied",
+				"secret: no such file", "openat2: <nil>", "raw: <nil>", "netlink: address family not supported",
+				"adjtimex: permission denied",
 			},
 		},
 		{
 			"root, and implied rules", "CapabilityBoundingSet=CAP_KILL\nRestrictSUIDSGID=yes\nProtectClock=yes",
 			[]string{
-				"Uid: 0 0 0 0", "CapEff: 0000000000000020 CapBnd: 0000000000000020", "chmod: <nil> operation not permitted", "secret: <nil>",
+				"Uid: 0 0 0 0", "CapEff: 0000000000000020 CapBnd: 0000000000000020", "chmod: <nil> operation not permitted",
+				"secret: <nil>",
 				"openat2: function not implemented", "raw: operation not permitted", "netlink: <nil>", "adjtimex: operation not permitted",
 			},
 		},

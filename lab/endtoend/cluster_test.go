@@ -217,7 +217,8 @@ func (s *testbed) clusterYAML(old, replacement string) string {
 
 func takenPort(t *testing.T, s *testbed) {
 	ctx := t.Context()
-	squatter := s.lab.Command(ctx, "n2", "pharos", "lab", "backend", "--listen", "198.51.100.1:8090", "--tcp", ":8091", "--name", "squatter")
+	squatter := s.lab.Command(ctx, "n2", "pharos", "lab", "backend", "--listen", "198.51.100.1:8090", "--tcp", ":8091", "--name",
+		"squatter")
 	if err := squatter.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -24,7 +24,10 @@ func TestTheAddressesOfAllNodesAreKnownAlsoAfterARestart(t *testing.T) {
 	state.Snapshot.Config.Owners = []config.Owner{{Name: "shop"}}
 	n := NewNodes(dir, self, logger)
 	n.Update(state, []member.Member{
-		{Meta: member.Meta{Name: "n2", Control: "192.0.2.2:7443", Own: []nodeaddr.Hash{nodeaddr.OfAddress(netip.MustParseAddr("2001:db8::2"))}}},
+		{Meta: member.Meta{
+			Name: "n2", Control: "192.0.2.2:7443",
+			Own: []nodeaddr.Hash{nodeaddr.OfAddress(netip.MustParseAddr("2001:db8::2"))},
+		}},
 		{Meta: member.Meta{Name: "old", Control: "192.0.2.3:7443", Addresses: []string{"198.51.100.3"}}},
 		{Meta: member.Meta{Name: "removed", Control: "203.0.113.4:7443"}},
 	}, config.Config{})
@@ -63,16 +66,23 @@ func TestNoServerOrCheckOfAnOwnerOrAServiceGoesToANode(t *testing.T) {
 		pool config.Pool
 		want string
 	}{
-		"an address":           {config.Pool{Owner: "shop", Servers: at("10.0.0.2:80")}, "[]"},
-		"the platform":         {config.Pool{Servers: at("10.0.0.2:9090")}, "[10.0.0.2:9090]"},
-		"a host name":          {config.Pool{Owner: "shop", Servers: at("a.internal:80")}, "[10.0.0.9:80]"},
-		"a granted address":    {config.Pool{Owner: "shop", Servers: at("10.0.0.3:80")}, "[10.0.0.3:80]"},
-		"the port of a check":  {config.Pool{Owner: "shop", Servers: at("10.0.0.3:80"), HealthCheck: &config.HealthCheck{Port: 9090}}, "[]"},
+		"an address":        {config.Pool{Owner: "shop", Servers: at("10.0.0.2:80")}, "[]"},
+		"the platform":      {config.Pool{Servers: at("10.0.0.2:9090")}, "[10.0.0.2:9090]"},
+		"a host name":       {config.Pool{Owner: "shop", Servers: at("a.internal:80")}, "[10.0.0.9:80]"},
+		"a granted address": {config.Pool{Owner: "shop", Servers: at("10.0.0.3:80")}, "[10.0.0.3:80]"},
+		"the port of a check": {
+			config.Pool{Owner: "shop", Servers: at("10.0.0.3:80"), HealthCheck: &config.HealthCheck{Port: 9090}},
+			"[]",
+		},
 		"the port of an agent": {config.Pool{Owner: "shop", Servers: at("10.0.0.3:80"), Agent: &config.Agent{Port: 9090}}, "[]"},
 		"the host of a check": {config.Pool{
-			Owner: "shop", HealthCheck: &config.HealthCheck{}, Servers: []config.Server{{Name: "a", Address: "10.0.0.9:80", CheckHost: "a.internal"}},
+			Owner: "shop", HealthCheck: &config.HealthCheck{},
+			Servers: []config.Server{{Name: "a", Address: "10.0.0.9:80", CheckHost: "a.internal"}},
 		}, "[]"},
-		"a Service": {config.Pool{Services: []config.ServiceServers{{Cluster: "prod", Service: "default/a", Port: 80}}}, "[10.0.0.2:30080]"},
+		"a Service": {
+			config.Pool{Services: []config.ServiceServers{{Cluster: "prod", Service: "default/a", Port: 80}}},
+			"[10.0.0.2:30080]",
+		},
 	} {
 		row.pool.Name = "p"
 		networks := []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("10.0.0.3/32")}

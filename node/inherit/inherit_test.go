@@ -39,8 +39,12 @@ func TestTheMigrationWritesExceptionsOut(t *testing.T) {
 		{"", "path: /STAFF/help, auth: {enabled: false}", "path: /STAFF/help, " + open},
 		{"", "path_regex: '/staff/[0-9]+'", "path_regex: '/staff/[0-9]+', " + open},
 		{"route_order: listed,", "path: /staff, methods: [GET]", "path: /staff, methods: [GET], " + open},
-		{"", "path: /staff/a, respond: {status: 200}", "path: /staff/a, respond: {status: 200}, auth: {enabled: false}, limits: [], max_body: 0"},
-		{other + ", limits: {body: 99},", "path: /staff/a", "path: /staff/a, " + other + ", limits: [], waf: {enabled: false}, max_body: 99"},
+		{
+			"", "path: /staff/a, respond: {status: 200}",
+			"path: /staff/a, respond: {status: 200}, auth: {enabled: false}, limits: [], max_body: 0",
+		},
+		{other + ", limits: {body: 99},", "path: /staff/a", "path: /staff/a, " + other +
+			", limits: [], waf: {enabled: false}, max_body: 99"},
 		{"waf: {},", "path: /staff/a", "path: /staff/a, auth: {enabled: false}, limits: [], waf: {mode: detect}, max_body: 0"},
 		{"", "path: /staff/a, max_body: 99", ""},
 		{"", "path: /staff/a, limits: [{rate: 5}]", ""},
@@ -96,8 +100,10 @@ func TestAnIsolatedRouteInheritsNothing(t *testing.T) {
 }
 
 func TestTheListNamesBothKinds(t *testing.T) {
-	got := List(parse(t, "waf: {mode: block},", "path: /a, "+login+", limits: [{rate: 1}]", "path: /a/plain", "path: /a/adds, limits: [{rate: 5}]",
-		"path: /a/open, auth: {enabled: false}, limits: []", "path: /a/open/b", "path: /b, waf: {paranoia: 2}", "path: /a/plain/b, limits: [{rate: 5}]"))
+	got := List(parse(t, "waf: {mode: block},", "path: /a, "+login+", limits: [{rate: 1}]", "path: /a/plain",
+		"path: /a/adds, limits: [{rate: 5}]",
+		"path: /a/open, auth: {enabled: false}, limits: []", "path: /a/open/b", "path: /b, waf: {paranoia: 2}",
+		"path: /a/plain/b, limits: [{rate: 5}]"))
 	want := []Inherited{
 		{"web", "r1", "r0", []string{"auth", "limits"}, true},
 		{"web", "r2", "r0", []string{"auth"}, false},
@@ -138,7 +144,8 @@ func TestAGuardThatCanNeverApplyIsAGap(t *testing.T) {
 		{"", "path: /a", "path_regex: '/a(/.*)?', " + login, false},
 	} {
 		gaps := Gaps(parse(t, tt.keys, tt.first, tt.guard))
-		if (len(gaps) > 0) != tt.hidden || tt.hidden && (gaps[0].Path != "listeners[0].routes[1]" || !strings.Contains(gaps[0].Message, `"r0"`)) {
+		if (len(gaps) > 0) != tt.hidden || tt.hidden &&
+			(gaps[0].Path != "listeners[0].routes[1]" || !strings.Contains(gaps[0].Message, `"r0"`)) {
 			t.Errorf("%s {%s} {%s}: %v", tt.keys, tt.first, tt.guard, gaps)
 		}
 	}

@@ -56,10 +56,20 @@ func TestTheLowestLimitCounts(t *testing.T) {
 			"memory/a/b/memory.limit_in_bytes": none, "memory/a/memory.limit_in_bytes": "600",
 			"memory/a/b/memory.stat": "hierarchical_memory_limit 600",
 		}, 600, "MemoryMax of cgroup /a"},
-		{"controllers that share a hierarchy", "4:cpu,memory:/a", files{"cpu,memory/a/memory.limit_in_bytes": "6"}, 6, "MemoryMax of cgroup /a"},
+		{
+			"controllers that share a hierarchy", "4:cpu,memory:/a",
+			files{"cpu,memory/a/memory.limit_in_bytes": "6"},
+			6,
+			"MemoryMax of cgroup /a",
+		},
 		{"a cgroup namespace", "0::/", files{"memory.max": "500"}, 500, "MemoryMax of cgroup /"},
 		{"outside its cgroup namespace", "0::/../a", files{"memory.max": "500"}, 1<<30 - 64<<20, "the machine"},
-		{"a container without a namespace", "4:memory:/docker/01", files{"memory/memory.limit_in_bytes": "500"}, 500, "MemoryMax of cgroup /"},
+		{
+			"a container without a namespace", "4:memory:/docker/01",
+			files{"memory/memory.limit_in_bytes": "500"},
+			500,
+			"MemoryMax of cgroup /",
+		},
 		{"a service in such a container", "4:memory:/docker/01/b.service", files{
 			"memory/memory.limit_in_bytes": "500", "memory/b.service/memory.limit_in_bytes": "400",
 		}, 400, "MemoryMax of cgroup /b.service"},

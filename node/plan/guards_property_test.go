@@ -234,7 +234,8 @@ func (g *guardRig) sharePort() {
 		secure(c)
 		l := &c.Listeners[0]
 		l.Others.ServerNames = []proxy.OtherName{{Names: []string{otherSite}, Listener: "wiki"}}
-		c.Listeners = append(c.Listeners, proxy.Listener{Name: "wiki", Protocol: proxy.HTTPS, TLS: l.TLS, Addresses: l.Addresses, Pool: "app"})
+		c.Listeners = append(c.Listeners,
+			proxy.Listener{Name: "wiki", Protocol: proxy.HTTPS, TLS: l.TLS, Addresses: l.Addresses, Pool: "app"})
 	}
 }
 
@@ -305,7 +306,8 @@ func checkReadings(t *testing.T, g *guardRig, foreign string) {
 			}
 			guarded, inspected, ownersRequest := false, false, true
 			for reading := range combinations(sent) {
-				ownersRequest = ownersRequest && slices.ContainsFunc(routes, func(r drawnRoute) bool { return r.owner != "" && r.matches(reading) })
+				ownersRequest = ownersRequest &&
+					slices.ContainsFunc(routes, func(r drawnRoute) bool { return r.owner != "" && r.matches(reading) })
 				for _, guard := range routes {
 					if !guard.matches(reading) {
 						continue
@@ -317,7 +319,8 @@ func checkReadings(t *testing.T, g *guardRig, foreign string) {
 					for _, o := range guard.objections(user, attack) {
 						guarded = true
 						if arrived && !excuses(routes, guard, o, reading, owner) {
-							t.Fatalf("%s %q arrived as %s at %q, which reads as %q, behind the %s of {%s}", request, fields, got, owner, reading, o.name, guard)
+							t.Fatalf("%s %q arrived as %s at %q, which reads as %q, behind the %s of {%s}", request, fields, got, owner,
+								reading, o.name, guard)
 						}
 					}
 				}
@@ -336,7 +339,8 @@ func checkReadings(t *testing.T, g *guardRig, foreign string) {
 		}
 	})
 	if reached == 0 || excepted == 0 || kept == 0 || owned == 0 {
-		t.Errorf("%d requests arrived, %d of them by an exception and %d at an owner, and %d were kept out: each kind must occur", reached, excepted, owned, kept)
+		t.Errorf("%d requests arrived, %d of them by an exception and %d at an owner, and %d were kept out: each kind must occur",
+			reached, excepted, owned, kept)
 	}
 }
 

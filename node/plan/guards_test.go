@@ -74,7 +74,8 @@ func (g *guardRig) listen(t fatal, keys string, routes ...string) (accepted bool
 	for i, r := range routes {
 		text += fmt.Sprintf("      {name: r%d, %s},\n", i, r)
 	}
-	_, g.at, accepted = g.apply(t, strings.NewReplacer("ANN", g.logins["ann"], "BOB", g.logins["bob"], "OPEN", "auth: {enabled: false}").Replace(text)+"    ]}\n")
+	_, g.at, accepted = g.apply(t, strings.NewReplacer("ANN", g.logins["ann"], "BOB", g.logins["bob"], "OPEN",
+		"auth: {enabled: false}").Replace(text)+"    ]}\n")
 	return accepted
 }
 
@@ -169,22 +170,27 @@ func TestGuardsHoldForEveryWayToAResource(t *testing.T) {
 		routes     []string
 		asked      [][]string // the answer, the request, and its header lines
 	}{
-		{"the server gets the path that was matched", "pool: app,", []string{"path: /staff, pool: app, ANN", "path: /staff/public, pool: app, OPEN"}, [][]string{
-			{"/open?a=/../", "GET x/staff/../open?a=/../"},
-			{"/open", "GET x/staff/%2e%2E/open"},
-			{"/", "GET x/staff/users/../.."},
-			{"/staff/a", "GET x/open/../staff/a", "ANN"},
-			{"400", "GET x/staff%2F..%2Fopen"},
-			{"400", "GET x/staff;a/..;/open"},
-			{"/staff/public", "GET x/staff/%70ublic"},
-			{"/a%2Fb%2Erb/%7Ec//..d", "GET x/a%2Fb%2Erb/%7Ec//..d"},
-			{"401", "GET x/STAFF"},
-			{"401", "GET x/staff", "ANN", "BOB"},
-		}},
+		{
+			"the server gets the path that was matched", "pool: app,",
+			[]string{"path: /staff, pool: app, ANN", "path: /staff/public, pool: app, OPEN"},
+			[][]string{
+				{"/open?a=/../", "GET x/staff/../open?a=/../"},
+				{"/open", "GET x/staff/%2e%2E/open"},
+				{"/", "GET x/staff/users/../.."},
+				{"/staff/a", "GET x/open/../staff/a", "ANN"},
+				{"400", "GET x/staff%2F..%2Fopen"},
+				{"400", "GET x/staff;a/..;/open"},
+				{"/staff/public", "GET x/staff/%70ublic"},
+				{"/a%2Fb%2Erb/%7Ec//..d", "GET x/a%2Fb%2Erb/%7Ec//..d"},
+				{"401", "GET x/STAFF"},
+				{"401", "GET x/staff", "ANN", "BOB"},
+			},
+		},
 		{"a route for a host keeps the guards of paths", "", []string{
 			"path: /staff, pool: app, ANN", "path_exact: /internal, " + refuse, `path_regex: '.*\.env', ` + refuse, "methods: [GET], path: /export, " + refuse,
 			"path: /login, pool: app, limits: [{rate: 0.001, burst: 2}]", "path: /small, pool: app, max_body: 5", "path: /shop, pool: app, waf: {mode: block}",
-			"host: www, pool: app", "host: old, redirect: {host: www}", "host: www, path: /staff/open, pool: app, OPEN", "host: own, pool: app, BOB", "path: /shop/a, pool: app",
+			"host: www, pool: app", "host: old, redirect: {host: www}", "host: www, path: /staff/open, pool: app, OPEN",
+			"host: own, pool: app, BOB", "path: /shop/a, pool: app",
 		}, [][]string{
 			{"401", "GET www/staff"},
 			{"/staff", "GET www/staff", "ANN"},
@@ -214,8 +220,10 @@ func TestGuardsHoldForEveryWayToAResource(t *testing.T) {
 			"path: /a, pool: app, limits: [{zone: z, rate: 0.001, burst: 2}, {rate: 1000}]", "host: www, pool: app, limits: [{zone: z, rate: 0.001, burst: 2}]",
 		}, [][]string{{"/a", "GET www/a"}, {"/a", "GET www/a"}, {"429", "GET www/a"}}},
 		{"a route inside a guarded one can be an exception", "", []string{
-			refuse, "path: /in, " + refuse, "path: /in, sources: [192.0.2.0/24], pool: app", "path_regex: '/api/.*', pool: app, ANN", "path: /api/open, pool: app, OPEN",
-			"host: '*.example.com', pool: app, ANN", "host: a.example.com, path: /a, pool: app, OPEN", "hosts: [b.example.com, '*.c.example.com', other], pool: app, OPEN",
+			refuse, "path: /in, " + refuse, "path: /in, sources: [192.0.2.0/24], pool: app", "path_regex: '/api/.*', pool: app, ANN",
+			"path: /api/open, pool: app, OPEN",
+			"host: '*.example.com', pool: app, ANN", "host: a.example.com, path: /a, pool: app, OPEN",
+			"hosts: [b.example.com, '*.c.example.com', other], pool: app, OPEN",
 		}, [][]string{
 			{"/in", "GET x/in"},
 			{"/api/open/a", "GET x/api/open/a"},

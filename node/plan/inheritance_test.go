@@ -51,20 +51,32 @@ func TestAnInnerRouteInheritsGuards(t *testing.T) {
 			{"/staff/open", "GET x/staff/open"},
 			{"/staff/open/a", "GET x/staff/open/a"},
 		}},
-		{"the outer login, not the listener's", "pool: app, BOB,", []string{"path: /staff/a, pool: app", "path: /staff, pool: app, ANN"}, [][]string{
-			{"/staff/a", "GET x/staff/a", "ANN"}, {"401", "GET x/staff/a", "BOB"}, {"/", "GET x/", "BOB"},
-		}},
+		{
+			"the outer login, not the listener's", "pool: app, BOB,",
+			[]string{"path: /staff/a, pool: app", "path: /staff, pool: app, ANN"},
+			[][]string{
+				{"/staff/a", "GET x/staff/a", "ANN"}, {"401", "GET x/staff/a", "BOB"}, {"/", "GET x/", "BOB"},
+			},
+		},
 		{"the login of a route in between", "", []string{
 			"path: /staff/a/b, pool: app", "path: /staff/a, pool: app, BOB", "path: /staff, pool: app, ANN",
 		}, [][]string{{"/staff/a/b", "GET x/staff/a/b", "BOB"}, {"401", "GET x/staff/a/b", "ANN"}}},
-		{"the login of a refusal, but not its limits", "", []string{"path: /a/b, pool: app", "path: /a, respond: {status: 404}, ANN, " + once}, [][]string{
-			{"401", "GET x/a/b"}, {"/a/b", "GET x/a/b", "ANN"}, {"/a/b", "GET x/a/b", "ANN"},
-		}},
+		{
+			"the login of a refusal, but not its limits", "",
+			[]string{"path: /a/b, pool: app", "path: /a, respond: {status: 404}, ANN, " + once},
+			[][]string{
+				{"401", "GET x/a/b"}, {"/a/b", "GET x/a/b", "ANN"}, {"/a/b", "GET x/a/b", "ANN"},
+			},
+		},
 		{"the limits that it does not replace", "", []string{
 			"path: /a/plain, pool: app", "path: /a/more, pool: app, limits: [{rate: 1000}]", "path: /a/off, pool: app, limits: []",
 			"path: /a/other, pool: app, limits: [{requests: 5}, {rate: 1000, key: header, name: X-Key}]", "path: /a, pool: app, " + once,
 		}, [][]string{
-			{"/a/plain", "GET x/a/plain"}, {"429", "GET x/a"}, {"429", "GET x/a/other"}, {"/a/more", "GET x/a/more"}, {"/a/off", "GET x/a/off"},
+			{"/a/plain", "GET x/a/plain"},
+			{"429", "GET x/a"},
+			{"429", "GET x/a/other"},
+			{"/a/more", "GET x/a/more"},
+			{"/a/off", "GET x/a/off"},
 		}},
 		{"a limit on failed logins", "", []string{
 			"path: /b/a, pool: app, limits: [{rate: 1000}]", "path: /b, pool: app, ANN, limits: [{rate: 0.001, burst: 1, status: [401]}]",
@@ -72,12 +84,17 @@ func TestAnInnerRouteInheritsGuards(t *testing.T) {
 		{"a login whose failures its own limit counts", "", []string{
 			"path: /c/a, pool: app, limits: [{rate: 0.002, burst: 1, status: [401]}]", "path: /c, pool: app, ANN",
 		}, [][]string{{"401", "GET x/c/a"}, {"429", "GET x/c/a"}}},
-		{"a lower max_body", "", []string{"path: /a/plain, pool: app", "path: /a/more, pool: app, max_body: 1MiB", "path: /a, pool: app, max_body: 2"}, [][]string{
+		{"a lower max_body", "", []string{
+			"path: /a/plain, pool: app", "path: /a/more, pool: app, max_body: 1MiB",
+			"path: /a, pool: app, max_body: 2",
+		}, [][]string{
 			{"413", "POST x/a/plain", form("a=b")}, {"/a/more", "POST x/a/more", form("a=b")},
 		}},
 		{"the WAF and its keys", "", []string{
-			"path: /a/plain, pool: app", "path: /a/small/large, pool: app, waf: {max_body: 1MiB}", "path: /a/small, pool: app, waf: {max_body: 1KiB}",
-			"path: /a/off, pool: app, waf: {enabled: false}", "path: /a/detect, pool: app, waf: {mode: detect}", "path: /a, pool: app, " + blocking,
+			"path: /a/plain, pool: app", "path: /a/small/large, pool: app, waf: {max_body: 1MiB}",
+			"path: /a/small, pool: app, waf: {max_body: 1KiB}",
+			"path: /a/off, pool: app, waf: {enabled: false}", "path: /a/detect, pool: app, waf: {mode: detect}",
+			"path: /a, pool: app, " + blocking,
 		}, [][]string{
 			{"403", "GET x/a/plain?q=attack"},
 			{"403", "GET x/a/small?q=attack"},
@@ -90,11 +107,16 @@ func TestAnInnerRouteInheritsGuards(t *testing.T) {
 		{"the keys of the listener's WAF", "pool: app, " + blocking + ",", []string{
 			"path: /a/b, pool: app", "path: /a, pool: app, waf: {exclude: [{rule: 1, path: /a/b}]}",
 		}, [][]string{{"403", "GET x/a?q=attack"}, {"/a/b?q=attack", "GET x/a/b?q=attack", "Accept: */*", "User-Agent: a"}}},
-		{"the WAF for one of its hosts", "", []string{"hosts: [a, b], path: /a, pool: app, waf: {max_time: 1m}", "host: a, pool: app, " + blocking}, [][]string{
-			{"403", "GET a/a?q=attack"}, {"/a?q=attack", "GET b/a?q=attack"},
-		}},
+		{
+			"the WAF for one of its hosts", "",
+			[]string{"hosts: [a, b], path: /a, pool: app, waf: {max_time: 1m}", "host: a, pool: app, " + blocking},
+			[][]string{
+				{"403", "GET a/a?q=attack"}, {"/a?q=attack", "GET b/a?q=attack"},
+			},
+		},
 		{"guards that a rewritten path reaches", "", []string{
-			"path: /api, pool: php, fastcgi: {root: /www}, rewrite: {path: /}", "path: /staff/a, pool: php, fastcgi: {root: /www}", "path: /staff, pool: app, ANN",
+			"path: /api, pool: php, fastcgi: {root: /www}, rewrite: {path: /}", "path: /staff/a, pool: php, fastcgi: {root: /www}",
+			"path: /staff, pool: app, ANN",
 		}, [][]string{{"401", "GET x/api/staff/a"}}},
 	} {
 		for _, order := range []string{"", "route_order: listed,"} {
@@ -130,7 +152,8 @@ func TestAStoredPlainRouteStaysAnException(t *testing.T) {
 
 func TestARouteInheritsTheKeysOfCompress(t *testing.T) {
 	c := config.Config{Listeners: []config.Listener{{
-		Protocol: config.ProtocolHTTP, Compress: &config.Compress{Types: []string{"text/css"}}, Routes: []config.Route{{Compress: &config.Compress{MinSize: 10}}},
+		Protocol: config.ProtocolHTTP, Compress: &config.Compress{Types: []string{"text/css"}},
+		Routes: []config.Route{{Compress: &config.Compress{MinSize: 10}}},
 	}}}
 	full, _ := withHeritage(c)
 	if got := full.Listeners[0].Routes[0].Compress; len(got.Types) != 1 || got.MinSize != 10 || !*got.Enabled {
@@ -142,7 +165,8 @@ func TestAStoredGapBlocksNoOtherChange(t *testing.T) {
 	c := config.Config{Listeners: []config.Listener{{Name: "web", RouteOrder: config.RouteOrderListed, Routes: []config.Route{
 		{Name: "a", Path: "/a", Pool: "app"}, {Name: "b", Path: "/a/b", Respond: &config.Respond{Status: 403}},
 	}}}}
-	if fresh, stored := withGaps(nil, c, fsm.Desired{}), withGaps(nil, c, fsm.FromSnapshot(config.Snapshot{Config: c})); len(fresh) != 1 || len(stored) != 0 {
+	if fresh, stored := withGaps(nil, c, fsm.Desired{}),
+		withGaps(nil, c, fsm.FromSnapshot(config.Snapshot{Config: c})); len(fresh) != 1 || len(stored) != 0 {
 		t.Errorf("a new one: %v; a stored one: %v", fresh, stored)
 	}
 }
@@ -153,7 +177,10 @@ func TestOwnersLearnOnlyTheNameFromThePlatformsLogins(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	token, err := jwt.Signed(signer).Claims(map[string]any{"sub": "ann", "role": secret, "exp": time.Now().Add(time.Hour).Unix()}).Serialize()
+	token, err := jwt.Signed(signer).Claims(map[string]any{
+		"sub": "ann", "role": secret,
+		"exp": time.Now().Add(time.Hour).Unix(),
+	}).Serialize()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -178,9 +205,11 @@ func TestOwnersLearnOnlyTheNameFromThePlatformsLogins(t *testing.T) {
 		"basic":  {"ANN", "ANN", true},
 		"bearer": {"auth: {jwt: {secrets: " + secret + ", claim_headers: {X-Claim: role}}}", "Authorization: Bearer " + token, false},
 		"cookie": {"auth: {jwt: {secrets: " + secret + ", cookie: sso}}", "Cookie: a=b; sso=" + token, true},
-		"key":    {fmt.Sprintf(`auth: {forward: {url: %q, request_headers: {X-Key: "${header.X-Api-Key}"}}}`, judge.URL), "X-Api-Key: " + secret, false},
+		"key": {fmt.Sprintf(`auth: {forward: {url: %q, request_headers: {X-Key: "${header.X-Api-Key}"}}}`, judge.URL), "X-Api-Key: " +
+			secret, false},
 		"forward": {
-			fmt.Sprintf(`auth: {forward: {url: %q, headers: [X-Token], server_headers: {X-Key: %s, X-Copy: "${auth.X-Token}"}}}`, judge.URL, secret),
+			fmt.Sprintf(`auth: {forward: {url: %q, headers: [X-Token], server_headers: {X-Key: %s, X-Copy: "${auth.X-Token}"}}}`,
+				judge.URL, secret),
 			"Authorization: Bearer " + token, false,
 		},
 	} {

@@ -82,9 +82,13 @@ func TestOwnersOnASharedListener(t *testing.T) {
 		},
 		{
 			"a granted host wins over a wildcard, under its guards", "",
-			[]string{"host: '*.example', path: /login, APP, ANN", "host_regex: '.*', path: /sso, APP", "host: '*.example', APP", "shop: APP"},
+			[]string{
+				"host: '*.example', path: /login, APP, ANN", "host_regex: '.*', path: /sso, APP", "host: '*.example', APP",
+				"shop: APP",
+			},
 			asks{
-				"shop.example/login": "401", "shop.example/login, ANN": "/login@shop", "shop.example/sso": "/sso@shop", "shop.example/": "/@shop",
+				"shop.example/login": "401", "shop.example/login, ANN": "/login@shop", "shop.example/sso": "/sso@shop",
+				"shop.example/":            "/@shop",
 				"other.example/login, ANN": "/login@",
 			},
 		},
@@ -92,12 +96,14 @@ func TestOwnersOnASharedListener(t *testing.T) {
 			"only the office may enter", "",
 			[]string{"path: /open, APP", "headers: [{name: X-Office, value: a}], APP", forbid, "shop: APP"},
 			asks{
-				"shop.example/": "403", "shop.example/open": "403", "shop.example/, X-Office: a": "/@shop", "shop.example/, X-Office: a, X-Office: b": "403",
+				"shop.example/": "403", "shop.example/open": "403", "shop.example/, X-Office: a": "/@shop",
+				"shop.example/, X-Office: a, X-Office: b": "403",
 			},
 		},
 		{
 			"only the office may enter some hosts", "",
-			[]string{"host: '*.example', sources: [192.0.2.0/24], methods: [GET], cookies: [{name: a}], APP", "host: '*.example', " + forbid, "shop: APP"},
+			[]string{"host: '*.example', sources: [192.0.2.0/24], methods: [GET], cookies: [{name: a}], APP", "host: '*.example', " +
+				forbid, "shop: APP"},
 			asks{"shop.example/": "403", "shop.example/, Cookie: a=b": "/@shop"},
 		},
 		{

@@ -45,7 +45,8 @@ func TestANodeThatJoinsAtAnOwnersAddressGetsNoTraffic(t *testing.T) {
 		wantServed(t, r, "1 http-a:2")
 
 		join("10.0.0.1")
-		if warnings := r.View().Warnings; servers.Load() != 0 || len(warnings) != 2 || !strings.HasPrefix(warnings[0], "owner blog: pool blog") {
+		if warnings := r.View().Warnings; servers.Load() != 0 || len(warnings) != 2 ||
+			!strings.HasPrefix(warnings[0], "owner blog: pool blog") {
 			t.Errorf("%d servers are used, with the warnings %q", servers.Load(), warnings)
 		}
 		join("10.0.0.7")

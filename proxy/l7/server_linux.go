@@ -58,7 +58,10 @@ func New(log *slog.Logger, o Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{
-		shared: shared{log: log, access: o.AccessLog, node: o.Node, handshakes: tlsconn.NewHandshakes(tlsconn.Limits{}), windows: newWindows()},
+		shared: shared{
+			log: log, access: o.AccessLog, node: o.Node, handshakes: tlsconn.NewHandshakes(tlsconn.Limits{}),
+			windows: newWindows(),
+		},
 		engine: chosen, loops: loops, workers: make(map[loop.Loop]*worker),
 	}
 	s.closes = make([]walk.Pace, o.Loops)

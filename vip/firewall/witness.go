@@ -59,7 +59,10 @@ func isProtocol(number byte) clause { return meta(expr.MetaKeyL4PROTO, expr.CmpO
 
 func masked(load expr.Any, mask, want []byte) clause {
 	return clause{
-		load, &expr.Bitwise{SourceRegister: register, DestRegister: register, Len: uint32(len(mask)), Mask: mask, Xor: make([]byte, len(mask))},
+		load, &expr.Bitwise{
+			SourceRegister: register, DestRegister: register, Len: uint32(len(mask)), Mask: mask,
+			Xor: make([]byte, len(mask)),
+		},
 		&expr.Cmp{Register: register, Data: want},
 	}
 }

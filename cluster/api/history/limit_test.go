@@ -121,7 +121,8 @@ func TestABusyOwnerLeavesOthersTheirHistory(t *testing.T) {
 			if most := (room{5 + maxExtra, maxHistory}); len(most.fitting(s.state.History)) < len(s.state.History) {
 				t.Errorf("the history with its %d records is too large", len(s.state.History))
 			}
-			if fsm.HasMergedHistory(s.state) != row.merges || MergedSince(s.state, "shop", last) != row.merges || MergedSince(s.state, "blog", 0) {
+			if fsm.HasMergedHistory(s.state) != row.merges || MergedSince(s.state, "shop", last) != row.merges ||
+				MergedSince(s.state, "blog", 0) {
 				t.Errorf("merged: %v, want %v, and only for shop", fsm.HasMergedHistory(s.state), row.merges)
 			}
 		})
@@ -136,7 +137,8 @@ func TestMergedVersionsAreRefusedAndNeverWrong(t *testing.T) {
 	if got := s.zoneIn("shop", lost); !strings.Contains(got, "no longer in the history") {
 		t.Errorf("a merged version: %.100s", got)
 	}
-	if !ChangedSince(s.state, "shop", lost) || CheckUndo(s.state, "shop", lost, s.state.Snapshot.Config.With("shop", config.Config{})) == nil {
+	if !ChangedSince(s.state, "shop", lost) ||
+		CheckUndo(s.state, "shop", lost, s.state.Snapshot.Config.With("shop", config.Config{})) == nil {
 		t.Error("a document of a merged version is accepted")
 	}
 }

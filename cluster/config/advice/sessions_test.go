@@ -9,7 +9,10 @@ import (
 
 func TestAnUnnamedSessionCookieIsWorthAWarningOnlyWithOwners(t *testing.T) {
 	login := &config.ForwardAuth{URL: "http://192.0.2.1/"}
-	c := config.Config{Listeners: []config.Listener{{Name: "web", Routes: []config.Route{{Name: "staff", Auth: &config.Auth{Forward: login}}}}}}
+	c := config.Config{Listeners: []config.Listener{{
+		Name:   "web",
+		Routes: []config.Route{{Name: "staff", Auth: &config.Auth{Forward: login}}},
+	}}}
 	if got := unnamedSessions(c); got != nil {
 		t.Errorf("without owners: %q", got)
 	}

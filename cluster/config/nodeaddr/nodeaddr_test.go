@@ -67,13 +67,19 @@ func TestEveryKeyWithAnAddressIsChecked(t *testing.T) {
 		helper         bool
 	}{
 		{`pools: [{name: p, servers: [{name: a, address: "[fd00::2]:80"}]}]`, "servers[0].address", false},
-		{`pools: [{name: p, health_check: {}, servers: [{name: a, address: "10.0.0.9:80", check_address: 10.0.0.2}]}]`, "check_address", false},
+		{
+			`pools: [{name: p, health_check: {}, servers: [{name: a, address: "10.0.0.9:80", check_address: 10.0.0.2}]}]`, "check_address",
+			false,
+		},
 		{pool("health_check: {address: 10.0.0.2}"), "health_check.address", false},
 		{pool("resolvers: {addresses: [10.0.0.2]}"), "resolvers.addresses[0]", true},
 		{pool(`resolvers: {addresses: ["10.0.0.2:5353"]}`), "", false},
 		{login(`{forward: {url: "http://10.0.0.3:9090/metrics"}}`), "auth.forward.url", true},
 		{login(`{jwt: {keys: "https://[fd00::2]/keys", issuer: i, audience: [a]}}`), "auth.jwt.keys", true},
-		{`certificates: [{name: c, acme: {domains: [shop.example], terms_agreed: true, challenge: dns-01, dns: {server: 10.0.0.2}}}]`, "dns.server", false},
+		{
+			`certificates: [{name: c, acme: {domains: [shop.example], terms_agreed: true, challenge: dns-01, dns: {server: 10.0.0.2}}}]`,
+			"dns.server", false,
+		},
 	} {
 		part, err := config.ParsePart(nil, "f", []byte(row.document), config.Config{})
 		if err != nil {

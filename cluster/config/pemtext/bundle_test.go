@@ -23,13 +23,14 @@ func contents(b pemtext.Bundle) string {
 func TestFilesAsTheyAreSaved(t *testing.T) {
 	both := first + second
 	for name, text := range map[string]string{
-		"clean":                       both,
-		"CRLF":                        strings.ReplaceAll(both, "\n", "\r\n"),
-		"CR":                          strings.ReplaceAll(both, "\n", "\r"),
-		"byte order marks":            "\uFEFF" + first + "\uFEFF" + second,
-		"joined without line ends":    strings.TrimSpace(first) + strings.TrimSpace(second),
-		"one block is indented":       "  " + strings.ReplaceAll(first, "\n", "\n\t") + "\n" + second,
-		"comments":                    "subject=a\n-----\n" + strings.Repeat("0a", 32) + "\n" + first + "\n--- END OF ROOTS ---\n" + second + "# end",
+		"clean":                    both,
+		"CRLF":                     strings.ReplaceAll(both, "\n", "\r\n"),
+		"CR":                       strings.ReplaceAll(both, "\n", "\r"),
+		"byte order marks":         "\uFEFF" + first + "\uFEFF" + second,
+		"joined without line ends": strings.TrimSpace(first) + strings.TrimSpace(second),
+		"one block is indented":    "  " + strings.ReplaceAll(first, "\n", "\n\t") + "\n" + second,
+		"comments": "subject=a\n-----\n" + strings.Repeat("0a", 32) + "\n" + first + "\n--- END OF ROOTS ---\n" +
+			second + "# end",
 		"a block in a comment":        first + "#" + strings.ReplaceAll(first, "\n", "\n#") + "\n" + second,
 		"UTF-16":                      "\xff\xfe" + strings.Join(strings.Split(both, ""), "\x00") + "\x00",
 		"spaces at the ends of lines": strings.ReplaceAll(both, "\n", " \u00a0\n"),
@@ -47,7 +48,10 @@ func TestFilesAsTheyAreSaved(t *testing.T) {
 func TestNoBlockIsLeftOutSilently(t *testing.T) {
 	long := pemOfKind("CERTIFICATE", []byte(strings.Repeat("long", 30)))
 	lines := strings.SplitAfter(long, "\n")
-	damaged := []string{strings.Join(lines[1:len(lines)-2], ""), strings.ReplaceAll(long, "\n", " "), strings.ReplaceAll("\n"+long, "\n", "\n> ")}
+	damaged := []string{
+		strings.Join(lines[1:len(lines)-2], ""), strings.ReplaceAll(long, "\n", " "),
+		strings.ReplaceAll("\n"+long, "\n", "\n> "),
+	}
 	for i := range len(long) - 1 {
 		if long[i] != '\n' {
 			damaged = append(damaged, long[:i]+long[i+1:])

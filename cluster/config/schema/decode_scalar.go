@@ -214,7 +214,8 @@ func (r *Decoder) address(path string, n yamldoc.Node, to *netip.Addr) {
 	a, err := netip.ParseAddr(s)
 	if err != nil {
 		if p, err := netip.ParsePrefix(formats.CIDR(s)); err == nil {
-			r.wrong(path, n, "is %s, must be one address, not a network: remove /%d, or write /%d", diag.Quote(s), p.Bits(), p.Addr().BitLen())
+			r.wrong(path, n, "is %s, must be one address, not a network: remove /%d, or write /%d", diag.Quote(s), p.Bits(),
+				p.Addr().BitLen())
 		} else {
 			r.wrong(path, n, "is %s, must be an IPv4 or IPv6 address", diag.Quote(s))
 		}

@@ -19,7 +19,8 @@ func TestNoOutputControlsTheTerminal(t *testing.T) {
 		family := func(o *Options) []*cobra.Command {
 			return []*cobra.Command{{Use: "show", RunE: func(cmd *cobra.Command, _ []string) error {
 				fmt.Fprint(cmd.ErrOrStderr(), text)
-				return errors.Join(errors.New(text), o.Show(cmd, map[string]string{text: text}, func(w io.Writer) { Printf(w, "%s\n", text) }))
+				return errors.Join(errors.New(text),
+					o.Show(cmd, map[string]string{text: text}, func(w io.Writer) { Printf(w, "%s\n", text) }))
 			}}}
 		}
 		for _, format := range []string{FormatTable, FormatWide, FormatJSON, FormatYAML} {
@@ -29,7 +30,8 @@ func TestNoOutputControlsTheTerminal(t *testing.T) {
 			root.SetErr(&errs)
 			root.SetArgs([]string{"show", "-o", format})
 			Execute(t.Context(), root)
-			if all := out.String() + errs.String(); strings.ContainsFunc(all, printable.Controls) || strings.Contains(out.String(), "\nforged") {
+			if all := out.String() + errs.String(); strings.ContainsFunc(all, printable.Controls) ||
+				strings.Contains(out.String(), "\nforged") {
 				t.Errorf("%s: the output is %q", format, all)
 			}
 			if format == FormatTable || format == FormatWide {

@@ -151,11 +151,13 @@ func TestRelease(t *testing.T) {
 	// when they were downloaded, so the checksum database is not needed either.
 	bin := t.TempDir()
 	output(t, t.TempDir(), []string{
-		"GOBIN=" + bin, "GOFLAGS=-modcacherw", "GONOPROXY=github.com/pharos-lb", "GOSUMDB=off", "GOMODCACHE=" + moduleCache(t), "GIT_CONFIG_COUNT=1",
+		"GOBIN=" + bin, "GOFLAGS=-modcacherw", "GONOPROXY=github.com/pharos-lb", "GOSUMDB=off", "GOMODCACHE=" + moduleCache(t),
+		"GIT_CONFIG_COUNT=1",
 		"GIT_CONFIG_KEY_0=url." + dir + ".insteadOf", "GIT_CONFIG_VALUE_0=https://github.com/pharos-lb/pharos",
 	}, "go", "install", "github.com/pharos-lb/pharos/cmd/pharos@v0.9.0")
 	var view struct{ Version string }
-	if err := json.Unmarshal([]byte(output(t, bin, nil, "./pharos", "version", "-o", "json")), &view); err != nil || view.Version != "0.9.0" {
+	if err := json.Unmarshal([]byte(output(t, bin, nil, "./pharos", "version", "-o", "json")), &view); err != nil ||
+		view.Version != "0.9.0" {
 		t.Errorf("go install gives version %q, %v", view.Version, err)
 	}
 }

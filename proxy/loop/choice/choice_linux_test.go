@@ -49,7 +49,8 @@ func TestLoopsWhenTheKernelAllowsOnlySome(t *testing.T) {
 				}
 				return
 			}
-			if err != nil || c.Engine != Epoll || len(loops) != all || c.Refused == nil || !strings.Contains(c.Refused.Error(), tt.refused) {
+			if err != nil || c.Engine != Epoll || len(loops) != all || c.Refused == nil ||
+				!strings.Contains(c.Refused.Error(), tt.refused) {
 				t.Fatalf("got %d loops of %+v, %v", len(loops), c, err)
 			}
 			for _, l := range loops {

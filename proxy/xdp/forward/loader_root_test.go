@@ -137,7 +137,10 @@ func TestForwardingWithoutRoot(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.In("n1", func() {
-		for _, attached := range []func(string) (int, error){place.Attached, attach.Driver{Name: driver, Kernel: &netlink.Handle{}}.Attached} {
+		for _, attached := range []func(string) (int, error){
+			place.Attached,
+			attach.Driver{Name: driver, Kernel: &netlink.Handle{}}.Attached,
+		} {
 			if id, err := attached("eth0"); id != 0 || err != nil {
 				t.Errorf("program %d is left: %v", id, err)
 			}

@@ -15,7 +15,8 @@ func ask(r request) (answer, []int, error) {
 	a, fds, err := exchange(os.Getenv(EnvSocket), r)
 	switch {
 	case err != nil:
-		return a, nil, fmt.Errorf(`%w: %w: run "systemctl start pharos-bpf.socket", and see "journalctl -u 'pharos-bpf*'"`, ErrUnavailable, err)
+		return a, nil, fmt.Errorf(`%w: %w: run "systemctl start pharos-bpf.socket", and see "journalctl -u 'pharos-bpf*'"`,
+			ErrUnavailable, err)
 	case a.Unknown:
 		err = fmt.Errorf("%w: it has the programs of another version of Pharos: the node and pharos-bpf@.service must run the same "+
 			"binary, which is /usr/bin/pharos in the package", ErrUnavailable)

@@ -143,7 +143,8 @@ with the returning clients break.`,
 				}{node}
 				return o.Show(cmd, view, func(w io.Writer) {
 					if request.GetOnlyTemporary() {
-						fmt.Fprintf(w, "%s no longer has a temporary drain. \"pharos member list\" shows whether it has another one.\n", node)
+						fmt.Fprintf(w, "%s no longer has a temporary drain. \"pharos member list\" shows whether it has another one.\n",
+							node)
 						return
 					}
 					fmt.Fprintf(w, "%s is no longer drained. It announces its VIPs as soon as it can serve them: "+

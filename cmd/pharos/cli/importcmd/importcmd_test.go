@@ -130,7 +130,8 @@ func TestImportReportsToPrograms(t *testing.T) {
 		t.Fatalf("exit code %d, %v\n%s", code, err, stderr)
 	}
 	last := report[len(report)-1]
-	if last["file"] != name || last["line"] != 11.0 || last["text"] != "http-response lua.check" || last["outcome"] != "not possible" || last["note"] == "" {
+	if last["file"] != name || last["line"] != 11.0 || last["text"] != "http-response lua.check" || last["outcome"] != "not possible" ||
+		last["note"] == "" {
 		t.Errorf("the last line is %v", last)
 	}
 	stdout, strict, code := pharos(t, "", "import", name, "--vip", "192.0.2.10", "--report", "json", "--strict")

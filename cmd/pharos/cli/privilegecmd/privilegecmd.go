@@ -74,7 +74,8 @@ func newNeedsRootCommand(o *cli.Options) *cobra.Command {
 			}
 			all := privileges.Obstacles(self, newest.Config)
 			if noSchedule == nil {
-				all = append(all, fmt.Sprintf(`%s has a schedule of drills: "pharos drill schedule serve" must run as that user too`, o.Dir))
+				all = append(all, fmt.Sprintf(`%s has a schedule of drills: "pharos drill schedule serve" must run as that user too`,
+					o.Dir))
 			}
 			if len(all) > 0 {
 				return errors.New("the node needs root:\n  " + strings.Join(all, "\n  "))

@@ -22,7 +22,8 @@ func TestRoutesThatAScriptCanRefuseAwaitADecision(t *testing.T) {
 		admin("perl Gate::handler; root /secret; try_files $uri =404;"),
 		admin("access_by_lua 'gate()'; location /admin/inner {" + pass + "}"),
 		admin("access_by_lua_file gate.lua; limit_except GET { allow 10.0.0.0/8; deny all; }" + pass),
-		admin("access_by_lua_file gate.lua; satisfy any; allow 10.0.0.0/8; deny all; auth_basic x; auth_basic_user_file a.htpasswd;" + pass),
+		admin("access_by_lua_file gate.lua; satisfy any; allow 10.0.0.0/8; deny all; auth_basic x; auth_basic_user_file a.htpasswd;" +
+			pass),
 		admin("if ($unknown) { access_by_lua_file gate.lua; }" + pass),
 		admin("set_by_lua_block $bad { return 1 } if ($bad) { return 403; }" + pass),
 		"js_set $Token gate.token; map $token $bad { default 0; no 1; } " + admin("set $deny ${bad}; if ($deny = 1) { return 403; }"+pass),
@@ -36,14 +37,16 @@ func TestRoutesThatAScriptCanRefuseAwaitADecision(t *testing.T) {
 		"upstream app { server 192.0.2.8; balancer_by_lua_file pick.lua; } " + admin("proxy_pass http://app;"),
 	} {
 		document, report := documentOf(t, text)
-		if _, err := config.Parse("", []byte(document)); err == nil || !strings.Contains(err.Error(), "auth") || !strings.Contains(report, "incomplete auth") {
+		if _, err := config.Parse("", []byte(document)); err == nil || !strings.Contains(err.Error(), "auth") ||
+			!strings.Contains(report, "incomplete auth") {
 			t.Errorf("%s: the document's error is %v:\n%s\n%s", text, err, document, report)
 		}
 		d := config.ReadDocument("", []byte(document))
 		d.Decode()
 		l := d.Config.Listeners[0]
 		for _, r := range l.Routes {
-			guarded := slices.ContainsFunc([]*config.Auth{r.Auth, l.Auth}, func(a *config.Auth) bool { return a != nil && a.Forward != nil })
+			guarded := slices.ContainsFunc([]*config.Auth{r.Auth, l.Auth},
+				func(a *config.Auth) bool { return a != nil && a.Forward != nil })
 			secret := r.Pool == "192.0.2.8" || r.Pool == "app" || r.Files != nil && r.Files.Root == "/secret"
 			if secret && !guarded || r.Pool == "192.0.2.9" && guarded {
 				t.Errorf("%s: route %s has the wrong auth:\n%s", text, r.Name, document)

@@ -48,7 +48,10 @@ func TestBans(t *testing.T) {
 		{Name: "a trap raises it by a sample", Rules: start + refuses + "http-request deny if { path /trap } flag", Has: "ban: 10m", Goes: map[string]string{"h/": "rest", "h/trap": "403"}},
 		{Name: "a trap spares who is not tracked", Rules: table + "http-request track-sc0 src unless { src 0.0.0.0/0 }\nhttp-request deny if { path /trap } { sc0_inc_gpc0 gt 0 }\n" + refuses, Has: "ban: 10m", Goes: map[string]string{"h/trap": "rest"}},
 		{Name: "only another frontend refuses after a trap", Rules: start + "http-request sc-inc-gpc0(0) if { path /trap }\nfrontend two\nbind :81\ndefault_backend a\n" + refuses, Lost: "cannot match on src_get_gpc0"},
-		{Name: "a trap that cannot be converted", Rules: start + refuses + "http-request sc-inc-gpc0(0) if { cpu_calls gt 1 }", Lost: "cpu_calls"},
+		{
+			Name: "a trap that cannot be converted", Rules: start + refuses + "http-request sc-inc-gpc0(0) if { cpu_calls gt 1 }",
+			Lost: "cpu_calls",
+		},
 		{Name: "a response raises it as well", Rules: start + refuses + raises + "http-response sc-inc-gpc0(0) if { status 401 }", Has: banned, Lost: "the ban in line 18 is not converted"},
 		{Name: "open connections raise it", Rules: start + refuses + "http-request deny if { src_conn_cur gt 4 } flag", Has: "{connections: 4}", Lost: "Pharos bans only for a request rate per address"},
 		{Name: "new connections raise it", Rules: start + refuses + "tcp-request connection reject if { src_conn_rate gt 9 } flag", Has: "connection_burst: 9}", Lost: "Pharos bans only for a request rate per address"},

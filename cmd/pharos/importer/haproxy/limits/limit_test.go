@@ -40,7 +40,8 @@ func TestWhatIsCounted(t *testing.T) {
 		{Name: "networks are allowed before", Rules: table + track + "\nhttp-request allow if { src 10.0.0.0/8 }" + limit, Has: `refusal_status: 403, exempt: ["10.0.0.0/8"]}`},
 		{Name: "networks are not tracked", Rules: table + "tcp-request connection accept if { src 10.0.0.0/8 }\n" + connects + limit, Has: `403, exempt: ["10.0.0.0/8"]}`},
 		{Name: "such networks and others", Rules: table + "tcp-request connection accept if { src 10.0.0.0/8 }\n" + connects + deny + " !{ src 11.0.0.0/8 }", Has: `exempt: ["10.0.0.0/8", "11.0.0.0/8"]}`},
-		{Name: "such networks at a route", Rules: table + "tcp-request connection accept if { src 10.0.0.0/8 }\n" + connects + limit + " { path /a }", Has: `sources: ["10.0.0.0/8"], pool: rest, limits: []}`},
+		{Name: "such networks at a route", Rules: table + "tcp-request connection accept if { src 10.0.0.0/8 }\n" + connects + limit +
+			" { path /a }", Has: `sources: ["10.0.0.0/8"], pool: rest, limits: []}`},
 		{Name: "the limit comes before the tracking", Rules: table + limit + "\n" + track, Has: "keep\n    limits: {header_line: 16384}\n    unreachable_status", Note: "it limits no client"},
 		{Name: "connections come before requests", Rules: opened + track + reject, Has: "keep\n    limits: {header_line: 16384}\n    unreachable_status", Note: "it limits no client"},
 		{Name: "a monitor is answered before", Rules: table + track + limit + "\nmonitor-uri /up", Has: "burst: 30", Note: "add monitoring systems to exempt"},
@@ -48,7 +49,10 @@ func TestWhatIsCounted(t *testing.T) {
 		{Name: "by a field, or else by the address", Rules: table + "http-request track-sc0 hdr(x-key)\n" + track + limit, Has: "name: x-key, rate"},
 		{Name: "equal rates by a field and by the address", Rules: table + "http-request track-sc1 hdr(x-key)\n" + track + limit + "\nhttp-request deny if { sc1_http_req_rate gt 30 }", Has: ", key: header, name: x-key"},
 		{Name: "networks are allowed later", Rules: table + track + limit + "\nhttp-request allow if { src 10.0.0.0/8 }", Has: "refusal_status: 403}"},
-		{Name: "a path is allowed before", Rules: table + track + "\nhttp-request allow if { path /up }" + limit, Has: "path_exact: /up, pool: rest, limits: []}\n      - {name: rest-2, pool: rest, limits: ["},
+		{
+			Name: "a path is allowed before", Rules: table + track + "\nhttp-request allow if { path /up }" + limit,
+			Has: "path_exact: /up, pool: rest, limits: []}\n      - {name: rest-2, pool: rest, limits: [",
+		},
 		{Name: "new connections of networks that are allowed", Rules: opened + connects + "\nhttp-request allow if { src 10.0.0.0/8 }\nhttp-request deny if { sc0_conn_rate gt 9 }", Has: "connection_burst: 9, exempt: ["},
 		{Name: "a peer may raise it", Rules: strings.Replace(table, "store", "peers all store", 1) + track + banned, Lost: "cannot match on sc0_get_gpc0"},
 		{Name: "0 needs a client that is tracked", Rules: table + "http-request deny if { sc0_get_gpc0 eq 0 }", Lost: "cannot match on sc0_get_gpc0"},
