@@ -191,7 +191,12 @@ func Ask(ctx context.Context, dir string, request Request) (Answer, error) {
 }
 
 // Pid returns the ID of the process that runs the node in dir. It is 0 if there is none in this PID namespace.
+// The owner of dir can link the socket to that of any service, so only a process of that user counts.
 func Pid(dir string) (pid int) {
+	var info syscall.Stat_t
+	if syscall.Stat(dir, &info) != nil {
+		return 0
+	}
 	_ = inDir(dir, func(path string) error {
 		conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: path, Net: "unix"})
 		if err != nil {
@@ -199,7 +204,7 @@ func Pid(dir string) (pid int) {
 		}
 		defer conn.Close()
 		peer, err := retired.PeerOf(conn)
-		if err == nil {
+		if err == nil && peer.Uid == info.Uid {
 			pid = int(peer.Pid)
 		}
 		return err

@@ -114,3 +114,15 @@ func TestARequestThatCannotBeRead(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestOnlyAProcessOfTheDirectorysOwnerIsTheNode(t *testing.T) {
+	dir := t.TempDir()
+	defer listening(t, dir, func(Request) Answer { return Answer{} })()
+	if pid := Pid(dir); pid != os.Getpid() {
+		t.Errorf("the node is process %d, want this one", pid)
+	}
+	// Only root can give the directory away, and only root could be made to signal the process of another user.
+	if os.Chown(dir, os.Getuid()+1, -1) == nil && Pid(dir) != 0 {
+		t.Error("a process of another user counts as the node")
+	}
+}
