@@ -54,7 +54,7 @@ type Neighbor struct {
 	LocalRole relay.Role
 	// BFD turns on Bidirectional Forwarding Detection in both directions. The BGP session
 	// ends as soon as BFD detects that the router cannot be reached. nil turns BFD off. A
-	// change does not affect the BGP session.
+	// change does not affect the BGP session, unless it turns BFD off for a router that has waited for BFD.
 	BFD *bfd.Config
 	// Routes are all routes to announce. Routes that are not in the list are withdrawn.
 	Routes []Route
@@ -103,6 +103,9 @@ type SessionStatus struct {
 	NoIPv4, NoIPv6 bool
 	// Refused says that the session is down because one side has rejected the other's OPEN, so that waiting will not help.
 	Refused bool
+	// Unreached says that the session is down because no router was found, or because the last attempt to dial got no answer from it.
+	// A router that refuses or closes connections may only be waiting for one of its timers.
+	Unreached bool
 	// Unacknowledged says that the password or the TTL of the established session has changed, and that the router has not
 	// answered since. There is no event when it answers.
 	Unacknowledged bool

@@ -15,14 +15,13 @@ import (
 // end an established session; the new settings are applied to its connection.
 type transport struct {
 	relay.Options
-	passive      bool
 	connectRetry time.Duration
 }
 
 func transportOf(n Neighbor) transport {
 	return transport{
-		Options: relay.Options{Router: n.Address, Password: n.Password, TTLSecurity: n.TTLSecurity, Multihop: n.Multihop},
-		passive: n.Passive, connectRetry: n.ConnectRetry,
+		Options:      relay.Options{Router: n.Address, Password: n.Password, TTLSecurity: n.TTLSecurity, Multihop: n.Multihop},
+		connectRetry: n.ConnectRetry,
 	}
 }
 
@@ -135,7 +134,8 @@ func (s *session) wait(ctx context.Context, door *relay.Door, patience time.Dura
 			return conn, nil
 		case <-overdue.C:
 			if !reported {
-				s.setError("the router has not connected, which it must do since this neighbor is passive: " + door.Suspicion())
+				s.setError("the router has not connected, which it must do since this neighbor is passive: " + door.Suspicion() +
+					"; also check that the router is not passive too")
 			}
 			s.missed()
 		case <-ctx.Done():
@@ -151,7 +151,7 @@ func (s *session) openDoor() (*relay.Door, error) {
 	s.entry.mu.Lock()
 	defer s.entry.mu.Unlock()
 	t := s.options()
-	wanted := t.passive && !s.isStopping()
+	wanted := s.params.passive && !s.isStopping()
 	if s.entry.door != nil {
 		if wanted && s.entry.options == t.Options {
 			return s.entry.door, nil

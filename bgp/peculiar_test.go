@@ -170,4 +170,11 @@ func awaitBFDBeforeBGP(t *testing.T, r *router, peer string, n Neighbor) {
 	if st := awaitStatus(t, s, "tor1", "BGP up", func(st SessionStatus) bool { return bfdUp(st) && len(st.Announced) == 1 }); st.Flaps != 0 || st.BFD.Failures != 0 {
 		t.Errorf("status: %+v, %+v", st, st.BFD)
 	}
+
+	// Only a new session shows whether such a router does without BFD.
+	before := s.Status()[0].Since
+	reconcile(t, s, state(n))
+	if st := s.Status()[0]; st.Since.Equal(before) || st.BFD != nil && st.BFD.State == bfd.Up {
+		t.Errorf("the sessions continue after BFD was turned off: %+v, %+v", st, st.BFD)
+	}
 }

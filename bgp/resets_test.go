@@ -52,8 +52,6 @@ func TestEachFieldOfANeighborResetsOnlyWhatItMust(t *testing.T) {
 		{"Neighbor.TTLSecurity", false, func() { n.TTLSecurity = 1 }},
 		{"Neighbor.TTLSecurity", false, func() { n.TTLSecurity = 0 }},
 		{"Neighbor.Multihop", false, func() { n.Multihop = 255 }},
-		{"Neighbor.Passive", false, func() { n.Passive = true }},
-		{"Neighbor.Passive", false, func() { n.Passive = false }},
 		{"Neighbor.BFD", false, func() { bystander.BFD = &bfd.Config{Interval: 400 * time.Millisecond, Multiplier: 6} }},
 		{"Neighbor.BFD", false, func() { bystander.BFD = nil }},
 		{"Route.Communities", false, func() { n.Routes[0].Communities = []uint32{65000<<16 | 7} }},
@@ -72,6 +70,8 @@ func TestEachFieldOfANeighborResetsOnlyWhatItMust(t *testing.T) {
 		{"Neighbor.ASN", true, func() { n.ASN = 65000 }},
 		{"Neighbor.Port", true, func() { n.Port = bgpPort + 1 }}, // the router does not listen there
 		{"Neighbor.Port", true, func() { n.Port = bgpPort }},
+		{"Neighbor.Passive", true, func() { n.Passive = true }}, // the router is passive too
+		{"Neighbor.Passive", true, func() { n.Passive = false }},
 		{"Neighbor.Discover", true, func() {
 			run(t, "ip", "route", "add", "default", "via", "10.0.1.1")
 			n.Address, n.Source, n.Discover = netip.Addr{}, netip.Addr{}, discover.Target{Gateway: discover.IPv4}
@@ -89,7 +89,7 @@ func TestEachFieldOfANeighborResetsOnlyWhatItMust(t *testing.T) {
 		tested[change.field] = true
 		address, before := "10.0.1.2", r.peer("10.0.1.2")
 		change.change()
-		refused := n.ASN == 65001 || n.LocalASN == 65011 || n.Port != bgpPort
+		refused := n.ASN == 65001 || n.LocalASN == 65011 || n.Port != bgpPort || n.Passive
 		if n.Address.Is6() {
 			address, before = "fd00:1::2", peerState{}
 		}

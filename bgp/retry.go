@@ -53,6 +53,7 @@ type weight int
 const (
 	unknown   weight = iota
 	unreached        // no connection could be made
+	closed           // the router has refused the TCP connection
 	wordless         // the router accepted a connection and closed it without a reason
 	stalled          // the opening of the session did not continue, without a reason
 	told             // the router or this node has given a reason

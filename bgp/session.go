@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/pharos-lb/pharos/bgp/discover"
@@ -25,6 +26,7 @@ type params struct {
 	target   discover.Target
 	source   netip.Addr
 	signed   bool // by TCP-MD5; this cannot be turned on or off on an existing connection
+	passive  bool // Only a new connection shows whether the router takes the other part.
 	asn      uint32
 	localASN uint32
 	routerID netip.Addr
@@ -35,7 +37,7 @@ type params struct {
 func paramsOf(s State, n Neighbor) params {
 	return params{
 		name: n.Name, router: n.endpoint(), target: n.Discover, source: n.Source, signed: n.Password != "",
-		asn: n.ASN, localASN: n.LocalASN, routerID: s.RouterID, holdTime: n.HoldTime, role: n.LocalRole,
+		asn: n.ASN, localASN: n.LocalASN, routerID: s.RouterID, holdTime: n.HoldTime, role: n.LocalRole, passive: n.Passive,
 	}
 }
 
@@ -191,7 +193,11 @@ func (s *session) connectOnce(ctx context.Context) time.Duration {
 	}
 	if err != nil {
 		if !errors.Is(err, context.Canceled) {
-			s.update(func() { s.failed(blame{unreached, err.Error()}, began) })
+			why := blame{unreached, err.Error()}
+			if errors.Is(err, syscall.ECONNREFUSED) {
+				why.weight = closed
+			}
+			s.update(func() { s.failed(why, began) })
 			s.complain()
 		}
 		return 0
@@ -399,6 +405,7 @@ func (s *session) status() SessionStatus {
 		Since: s.since, LastError: s.lastError, Flaps: s.flaps, Address: s.params.shown(s.found.Router), ASN: s.params.asn,
 	}
 	st.Refused = !st.Established && s.blame.weight == rejected
+	st.Unreached = !st.Established && (s.blame.weight == unreached || !s.found.Router.IsValid())
 	if problem := s.found.Problem; problem != "" && !st.Established {
 		if st.LastError = problem; s.found.Router.IsValid() && s.lastError != "" {
 			st.LastError += "; " + s.lastError

@@ -215,10 +215,13 @@ func (s *Speaker) reconcile(ctx context.Context, state State) error {
 
 	// First do everything that can fail, before anything is changed.
 	var next, created []*session
+	var withoutBFD []string
 	kept, sets := map[*session]Neighbor{}, routeSets{}
 	for _, n := range state.Neighbors {
 		p := paramsOf(state, n)
-		if old := current[n.Name]; old != nil && old.params == p {
+		if old := current[n.Name]; old != nil && n.BFD == nil && s.wantsBFD(n.Name) && old.awaitsBFD() {
+			withoutBFD = append(withoutBFD, n.Name) // The session would last, but the router might never accept another one.
+		} else if old != nil && old.params == p {
 			next = append(next, old)
 			kept[old] = n
 			continue
@@ -268,6 +271,7 @@ func (s *Speaker) reconcile(ctx context.Context, state State) error {
 		stopAll(removed) // before new sessions start, which may be with the same router
 	}
 	// For a removed neighbor, the BGP session ends before the BFD session.
+	s.forgetBFD(withoutBFD)
 	if err := s.want(state); err != nil {
 		errs = append(errs, err)
 	}
@@ -299,6 +303,7 @@ func (s *Speaker) create(p params, n Neighbor, own []netip.Addr, engines []*engi
 	} else if session.inherited != nil && p.discovers() {
 		session.found = session.inherited.found
 	}
+	session.watch.adopted = session.inherited != nil
 	return session, nil
 }
 

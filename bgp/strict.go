@@ -31,6 +31,7 @@ type watch struct {
 	calls   time.Time // since when the router has sent BFD packets without an answer; zero: it has not
 	awaited bool      // the router seems to wait for BFD before BGP
 	proven  bool      // the router does wait for BFD, since BGP was established right after BFD came up
+	adopted bool      // the session is from the previous process, so it is unknown whether the router waits
 	up      bool
 	rose    time.Time // when BFD last came up
 }
@@ -63,6 +64,7 @@ func (w *watch) established(now time.Time) {
 // lost records the end of an established session.
 func (w *watch) lost() {
 	w.calls, w.awaited = time.Time{}, w.proven
+	w.adopted = false
 }
 
 // heardBFD is called with the status of BFD with the session's router.
@@ -73,6 +75,13 @@ func (s *session) heardBFD(st bfd.Status) {
 	if again {
 		s.tryAgain()
 	}
+}
+
+// awaitsBFD reports whether the router may accept a session only after BFD is up.
+func (s *session) awaitsBFD() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.watch.awaited || s.watch.adopted
 }
 
 // missed is called repeatedly while a passive neighbor does not connect. This counts as

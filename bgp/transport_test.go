@@ -122,7 +122,8 @@ func TestTransportThatDoesNotFitIsSaidInWords(t *testing.T) {
 		{"no password", password, func(*Neighbor) {}, func(n *Neighbor) { n.Password = secret }, "requires a password (TCP-MD5)"},
 		{
 			"another password, passive", password, func(n *Neighbor) { n.Passive, n.Password = true, "Tr0ub4dor&3" },
-			func(n *Neighbor) { n.Password = secret }, "since this neighbor is passive: check that the router is up and has the same password",
+			func(n *Neighbor) { n.Password = secret },
+			"passive: check that the router is up and has the same password (TCP-MD5); also check that the router is not passive too",
 		},
 		{"TTL security that the router lacks", "", func(n *Neighbor) { n.TTLSecurity = 1 }, func(n *Neighbor) { n.TTLSecurity = 0 }, "within 1 hop with TTL security enabled"},
 		{
@@ -159,9 +160,7 @@ func TestOnlyWhatBGPAsksForResetsTheSession(t *testing.T) {
 		func() { n.ConnectRetry = 5 * time.Second },
 		func() { n.TTLSecurity = 1 },
 		func() { n.TTLSecurity = 3 },
-		func() { n.Passive = true },
 		func() { n.Routes[0].Communities = []uint32{65000<<16 | 7} },
-		func() { n.Passive = false },
 		func() { n.Routes[0].MED = &med },
 	} {
 		change()

@@ -65,6 +65,13 @@ func (s *Speaker) want(state State) error {
 	return s.rewatch()
 }
 
+// forgetBFD makes the next call of want end the BFD sessions of these neighbors, instead of keeping them for their routers.
+func (s *Speaker) forgetBFD(neighbors []string) {
+	s.watchMu.Lock()
+	defer s.watchMu.Unlock()
+	s.wanted = slices.DeleteFunc(s.wanted, func(p bfd.Peer) bool { return slices.Contains(neighbors, p.Name) })
+}
+
 // wantsBFD reports whether BFD is configured for a neighbor. It has a session only while its router is known.
 func (s *Speaker) wantsBFD(neighbor string) bool {
 	s.watchMu.Lock()
