@@ -105,7 +105,7 @@ func (c *cluster) apply(change func(*config.Config)) {
 func (c *cluster) wait() time.Duration {
 	began := c.now
 	for c.tick(); slices.ContainsFunc(c.nodes, func(n *node) bool { return !n.down && n.outcome.Pending }); {
-		if c.tick(); c.now.Sub(began) > time.Minute {
+		if c.tick(); c.now.Sub(began) > stuck {
 			c.t.Fatal("the rollout has no result")
 		}
 	}
@@ -166,20 +166,23 @@ func (c *cluster) speak(n *node) {
 	n.sessions = map[string]*session{}
 	for b := range n.live.NeighborsOf(n.name) {
 		s := before[b.Name]
-		if s == nil || s.neighbor.Address != b.Address || s.neighbor.ASN != b.ASN || s.neighbor.HoldTime != b.HoldTime {
+		if s == nil || s.neighbor.Address != b.Address || s.neighbor.ASN != b.ASN || s.neighbor.HoldTime != b.HoldTime ||
+			s.neighbor.Passive != b.Passive {
 			s = &session{began: c.now, status: bgp.SessionStatus{Neighbor: b.Name, State: "connect"}}
 		}
 		s.neighbor, n.sessions[b.Name] = b, s
 		r, exists := c.routers[b.Address]
 		st := &s.status
 		was := st.Established
-		st.Refused, st.Unacknowledged, st.Announced = false, false, nil
+		st.Refused, st.Unreached, st.Unacknowledged, st.Announced = false, false, false, nil
 		switch {
 		case was && exists && r.password != b.Password && c.now.Sub(s.began) < 2*time.Second:
 			st.Unacknowledged, st.LastError = true, "no acknowledgement"
 		case !was && c.now.Sub(s.began) < c.connect:
 		case !exists || n.unplugged || r.password != b.Password:
-			st.Established, st.LastError = false, "no answer"
+			st.Established, st.Unreached, st.LastError = false, true, "no answer"
+		case b.Passive:
+			st.Established, st.LastError = false, "the router has not connected"
 		case r.asn != b.ASN:
 			st.Established, st.Refused, st.LastError = false, true, "bad peer AS"
 		default:
@@ -220,6 +223,15 @@ func (c *cluster) serving() (names []string) {
 		}
 	}
 	return names
+}
+
+// reset ends all sessions, as a command on the router does.
+func (c *cluster) reset() {
+	for _, n := range c.nodes {
+		for _, s := range n.sessions {
+			s.began, s.status.Established = c.now, false
+		}
+	}
 }
 
 // restart replaces the process of a node. In an upgrade, its sessions continue.

@@ -90,7 +90,7 @@ func sameSession(a, b config.Neighbor, node string) bool {
 	session := func(n config.Neighbor) []any {
 		return []any{
 			n.Name, n.Address, n.Interface, n.Gateway, n.Port, n.ASN, n.LocalASN, n.HoldTime, n.SourceOf(node), n.LocalRole,
-			n.Password, n.TTLSecurity, n.Multihop, n.BFD, n.NextHops[node],
+			n.Passive, n.Password, n.TTLSecurity, n.Multihop, n.BFD, n.NextHops[node],
 		}
 	}
 	return reflect.DeepEqual(session(a), session(b))
@@ -242,8 +242,17 @@ func (m *move) hold(v *view, t turn) {
 		}
 		return
 	}
-	deadline := m.since.Add(limit)
-	if !m.lastUp.IsZero() {
+	// A router that is only slow is no reason to use settings that have failed, or that nobody has tried.
+	slow := m.Works && t.proven == 0 && (m.Failure != "" || !t.due) && slices.ContainsFunc(m.Old, v.putOff)
+	var deadline time.Time
+	switch {
+	case m.lastUp.IsZero() && slow:
+		deadline = m.since.Add(slowLimit)
+	case m.lastUp.IsZero():
+		deadline = m.since.Add(limit)
+	case slow:
+		deadline = m.lastUp.Add(patience)
+	default:
 		deadline = m.lastUp.Add(grace)
 	}
 	// The router may have been changed to match the new settings.
@@ -261,6 +270,7 @@ func (m *move) try(v *view, t turn, wanted []config.Neighbor) (proven bool) {
 		return false // The sessions still have the settings of the last step.
 	}
 	good, refused, why := 0, false, ""
+	var allowed time.Duration
 	m.deferred, m.partly = false, false
 	for _, name := range m.Next {
 		n, _ := named(wanted, name)
@@ -269,6 +279,7 @@ func (m *move) try(v *view, t turn, wanted []config.Neighbor) (proven bool) {
 		} else if trouble := m.trouble(v, n, wanted); trouble != "" {
 			why = cmp.Or(why, trouble)
 			refused = refused || v.session(name).Refused || v.session(name).Unacknowledged
+			allowed = max(allowed, m.allowance(v, n))
 		} else if m.lasted(v, n, t) {
 			good++
 		} else {
@@ -284,16 +295,34 @@ func (m *move) try(v *view, t turn, wanted []config.Neighbor) (proven bool) {
 		return false
 	}
 	took, covered := v.now.Sub(m.since), v.covered(m.Carried, t.shaky)
-	refused = refused && took >= refusalLimit
-	if refused || took >= limit || m.Failure != "" {
+	if refused {
+		allowed = refusalLimit
+	} else if !covered {
+		allowed = limit
+	}
+	failed := took >= allowed
+	if failed || m.Failure != "" {
 		m.Failure, m.Proven, m.deferred = why, t.proven, false
 	}
 	switch {
 	case m.Works && t.first && covered:
-	case m.Works && refused, m.Works && !covered && took >= limit, took >= patience:
+	case m.Works && failed, !m.Works && took >= patience:
 		m.use(false, v.now)
 	}
 	return false
+}
+
+// allowance returns how long after the start of the attempt a successor may be in trouble, if other nodes serve the VIPs.
+func (m *move) allowance(v *view, n config.Neighbor) time.Duration {
+	switch s := v.session(n.Name); {
+	case s.Established:
+		return min(max(s.Since.Sub(m.since), 0)+limit, slowLimit)
+	case n.LocalASN == 0, n.AnnouncesNode() && !v.hasSession(): // The node may be cut off, and package uplink soon goes back.
+		return limit
+	case s.Unreached:
+		return unreachedLimit
+	}
+	return slowLimit
 }
 
 // trouble says why the session with a successor is no replacement yet.

@@ -22,17 +22,23 @@ import (
 
 const (
 	// settle is how long a restarted session must last. Some routers accept a session and then drop it, and all need time to
-	// install its routes. Three groups must fit well into the 10 s for which `apply --wait` waits by default.
+	// install its routes.
 	settle = 1500 * time.Millisecond
 	// refusalLimit is how long a router may refuse new settings before they count as failed. A wrong password is then undone
 	// before the shortest hold time expires.
 	refusalLimit = time.Second
-	// limit is how long new settings may fail to work in any other way.
+	// limit is how long new settings may fail to work in any other way, unless one of the next two limits applies.
 	limit = 5 * time.Second
-	// patience is how long a node waits for a slow router if that loses no VIP, and for a node that has vanished in its turn.
+	// unreachedLimit is how long a router may leave all attempts to connect unanswered while other nodes serve the VIPs.
+	// That is the sign of a wrong address or password, and rarely of a timer.
+	unreachedLimit = 20 * time.Second
+	// slowLimit is how long a router may put a session off while other nodes serve the VIPs. It covers idle hold and
+	// connect timers of up to a minute, such as BIRD's error wait time.
+	slowLimit = 70 * time.Second
+	// patience is how long a node waits for settings that it has no reason to prefer, and for a node that has vanished in its turn.
 	patience = 10 * time.Second
 	// stuck is how long all groups can take with slow routers.
-	stuck = groups * patience
+	stuck = groups * (slowLimit + patience)
 	// grace is how long a node waits for a lost session to return, and for other nodes to report on a change.
 	grace = 2 * time.Second
 	// pollInterval is the time between steps while a result is awaited.

@@ -16,6 +16,7 @@ func rightASN(c *config.Config)      { c.Neighbors[0].ASN = 65000 }
 func wrongPassword(c *config.Config) { c.Neighbors[0].Password = "new" }
 func otherRouter(c *config.Config)   { c.Neighbors[0].Address = tor2 }
 func holdTime(c *config.Config)      { c.Neighbors[0].HoldTime += time.Minute }
+func passive(c *config.Config)       { c.Neighbors[0].Passive = true }
 func arpMode(c *config.Config)       { c.VIPs[0].Mode = config.ModeARP }
 func bgpMode(c *config.Config)       { c.VIPs[0].Mode = config.ModeBGP }
 func noNeighbors(c *config.Config)   { c.Neighbors = nil }
@@ -38,9 +39,11 @@ func arpOn(name string) change {
 
 func both(a, b change) change { return func(c *config.Config) { a(c); b(c) } }
 
-func applied(ch change) func(*cluster) { return func(c *cluster) { c.apply(ch) } }
-func secondRouter(c *cluster)          { c.routers[tor2] = router{asn: 65000, password: "right"} }
-func routerGetsASN(c *cluster)         { c.routers[tor] = router{asn: 65001, password: "right"} }
+func applied(ch change) func(*cluster)         { return func(c *cluster) { c.apply(ch) } }
+func connectIn(d time.Duration) func(*cluster) { return func(c *cluster) { c.connect = d } }
+
+func secondRouter(c *cluster)  { c.routers[tor2] = router{asn: 65000, password: "right"} }
+func routerGetsASN(c *cluster) { c.routers[tor] = router{asn: 65001, password: "right"} }
 
 // expect checks which nodes serve the VIP, and what each node reports. An empty text stands for no failure.
 func (c *cluster) expect(serving string, failures ...string) {
@@ -86,10 +89,8 @@ func TestAChangeOfTheNetworkSettings(t *testing.T) {
 			name: "seven nodes take three turns", nodes: "a b c d e f g", change: holdTime, within: 6 * time.Second,
 			serving: "a b c d e f g",
 		},
-		{
-			name: "a slow router", before: func(c *cluster) { c.connect = 4 * time.Second }, change: holdTime,
-			within: 18 * time.Second, serving: all,
-		},
+		{name: "a slow router", before: connectIn(4 * time.Second), change: holdTime, within: 18 * time.Second, serving: all},
+		{name: "a router that waits a minute", before: connectIn(time.Minute), change: holdTime, within: 190 * time.Second, serving: all},
 		{name: "a TTL", change: func(c *config.Config) { c.Neighbors[0].TTLSecurity = 1 }, within: time.Second / 2, serving: all},
 		{name: "an attribute", change: func(c *config.Config) { c.Neighbors[0].ASPathPrepend = 1 }, within: pollInterval, serving: all},
 		{name: "a new neighbor that is down", change: secondNeighbor, within: pollInterval, serving: all},
@@ -103,7 +104,16 @@ func TestAChangeOfTheNetworkSettings(t *testing.T) {
 			name: "a wrong password", change: wrongPassword, within: 2 * time.Second, serving: rest,
 			failures: []string{"new settings", onN1},
 		},
-		{name: "a wrong address", change: otherRouter, within: 6 * time.Second, serving: rest, failures: []string{"no answer", onN1}},
+		{name: "a wrong address", change: otherRouter, within: 21 * time.Second, serving: rest, failures: []string{"no answer", onN1}},
+		{name: "both sides are passive", change: passive, within: 71 * time.Second, serving: rest, failures: []string{"connected", onN1}},
+		{
+			name: "a lone node stops being passive", nodes: "n1", change: passive, within: 6 * time.Second,
+			outage: 5500 * time.Millisecond, serving: "n1", failures: []string{"has not connected"},
+		},
+		{
+			name: "a lone node waits for its old session", nodes: "n1", before: connectIn(8 * time.Second), change: passive,
+			within: 6 * time.Second, outage: 14 * time.Second, serving: "n1", failures: []string{"keeps"},
+		},
 		{
 			name: "a new name and a wrong ASN", change: both(rename, wrongASN), within: 2 * time.Second, serving: rest,
 			failures: []string{"AS", onN1},
@@ -277,6 +287,10 @@ func TestAfterAFailure(t *testing.T) {
 			name: "the router gets the password", nodes: all, change: wrongPassword, serving: all,
 			then: func(c *cluster) { c.routers[tor] = router{asn: 65000, password: "new"} },
 		},
+		{
+			name: "a slow router resets all sessions", nodes: all, change: passive, outage: 4 * time.Second, serving: rest, failures: held,
+			then: func(c *cluster) { c.connect = 4 * time.Second; c.reset() },
+		},
 		{name: "a correction", nodes: all, change: both(wrongASN, holdTime), then: applied(rightASN), serving: all},
 		{name: "a second mistake", nodes: all, change: wrongASN, then: applied(otherRouter), serving: rest, failures: held},
 		{name: "another change", nodes: all, change: wrongASN, then: applied(secondNeighbor), serving: rest, failures: held},
@@ -318,7 +332,7 @@ func TestAfterAFailure(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newCluster(t, strings.Fields(tt.nodes)...)
 			c.apply(tt.change)
-			c.run(time.Minute)
+			c.run(2 * time.Minute)
 			c.outage = 0
 			tt.then(c)
 			c.run(time.Minute)

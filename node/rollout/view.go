@@ -40,6 +40,16 @@ func (v *view) up(n config.Neighbor) bool {
 	return s.Established && !s.Unacknowledged
 }
 
+// putOff reports whether a neighbor's session is down in a way that one of the router's timers could explain.
+func (v *view) putOff(n config.Neighbor) bool {
+	s := v.session(n.Name)
+	return !s.Established && !s.Refused && !s.Unreached
+}
+
+func (v *view) hasSession() bool {
+	return slices.ContainsFunc(v.Sessions(), func(s bgp.SessionStatus) bool { return s.Established })
+}
+
 // vip returns the configured VIP that has an address, or nil.
 func (v *view) vip(a netip.Addr) *config.VIP {
 	if v.vips == nil {

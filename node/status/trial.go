@@ -104,6 +104,12 @@ func (r *Reporter) Trial(id string) *pharosv1.NodeTrialResponse {
 	if failure != nil {
 		out.Troubles = append(out.Troubles, &pharosv1.TrialTrouble{What: "configuration", Reason: failure.Error()})
 	}
+	if trial.Owner == config.Platform && trial.Canary == r.Self.Name && v.Network.Pending {
+		// A slow router does not end the trial, but the change must not be kept before it is known to work.
+		out.Troubles = append(out.Troubles, &pharosv1.TrialTrouble{
+			What: "neighbors and VIPs", Reason: "the new settings are not known to work yet", Patience: durationpb.New(fsm.MaxTrial),
+		})
+	}
 	if !out.Runs && trial.Canary == r.Self.Name {
 		return out
 	}
