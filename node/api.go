@@ -19,6 +19,7 @@ import (
 	"github.com/pharos-lb/pharos/cluster/config/diag"
 	"github.com/pharos-lb/pharos/cluster/config/vocab"
 	"github.com/pharos-lb/pharos/cluster/fsm"
+	"github.com/pharos-lb/pharos/cluster/member"
 	"github.com/pharos-lb/pharos/cluster/security"
 	"github.com/pharos-lb/pharos/cluster/store"
 	"github.com/pharos-lb/pharos/node/datadir"
@@ -179,6 +180,7 @@ func (l livenessAPI) Members() []peers.Member {
 			Ready: m.Ready, Draining: m.Draining, AppliedVersion: m.AppliedVersion, Hashes: m.Hashes(),
 			Load: m.Load, ClockOffset: m.ClockOffset, Build: m.Build, Outdated: m.Outdated, LogFailed: m.LogFailed,
 			Partial: m.Partial, Memory: m.Memory, Software: m.Software,
+			Changing: m.Changing(), ChangeFailed: m.Rollout.Phase == member.Failed,
 		})
 	}
 	return out

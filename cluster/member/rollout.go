@@ -36,6 +36,12 @@ const (
 	OnlyCarrier             // a VIP would be lost
 )
 
+// Changing reports whether the node tries new settings of neighbors or VIPs, or keeps the previous ones without a failure of its own.
+func (m Meta) Changing() bool {
+	r := m.Rollout
+	return r.Phase == Waiting || r.Phase == Trying || r.Holding && !m.Partial
+}
+
 const rolloutSize = 7
 
 func (r Rollout) encode() []byte {

@@ -15,7 +15,7 @@ func newHoldTime(t *testing.T, s *testbed) {
 	s.awaitNextHops(hop1, hop2, hop3)
 	routes := s.watchRoutes()
 	changed := s.write("hold.yaml", strings.ReplaceAll(s.configuration(), "hold_time: ", "hold_time: 1"))
-	s.must("n1", "pharos", "apply", "-f", changed, "--wait", "--wait-timeout", "1m")
+	s.must("n1", "pharos", "apply", "-f", changed, "--wait")
 	var ages []time.Duration
 	s.await("three new sessions", func() error {
 		var sessions map[string]struct {
@@ -73,6 +73,22 @@ func mistakesInTheNeighbors(t *testing.T, s *testbed) {
 		}
 		return nil
 	})
+	s.awaitNextHops(hop2, hop3)
+	s.apply(s.write("right.yaml", right))
+	s.awaitNextHops(hop1, hop2, hop3)
+
+	// The router is passive too, which looks like a slow router for longer than this command waits.
+	passive := s.write("passive.yaml", strings.ReplaceAll(right, "hold_time: ", "passive: true\n    hold_time: "))
+	r := s.on("n2", "pharos", "apply", "-f", passive, "--canary", "3s", "--canary-node", "n1", "-o", "json")
+	if r.code != 1 || !strings.Contains(r.stdout, "not known to work yet") {
+		t.Errorf("exit code %d, want 1 and a rollback of the canary:\n%s%s", r.code, r.stdout, r.stderr)
+	}
+	s.awaitNextHops(hop1, hop2, hop3)
+	s.awaitSteering("n1", "n2", "n3")
+	r = s.on("n2", "pharos", "apply", "-f", passive, "--wait", "--wait-timeout", "5s")
+	if r.code != 1 || !strings.Contains(r.stderr, "still in progress on n1, n2, n3") {
+		t.Errorf("exit code %d, want 1 and a change in progress:\n%s%s", r.code, r.stdout, r.stderr)
+	}
 	s.awaitNextHops(hop2, hop3)
 	s.apply(s.write("right.yaml", right))
 	s.awaitNextHops(hop1, hop2, hop3)

@@ -79,7 +79,7 @@ func (s *Service) Apply(ctx context.Context, request *pharosv1.ApplyRequest) (re
 
 // apply carries out a request. prepare returns the owner's new part of the configuration with sealed secrets, and the size of its document.
 func (s *Service) apply(ctx context.Context, request *pharosv1.ApplyRequest, prepare func() (config.Config, int, error)) (*pharosv1.ApplyResponse, error) {
-	timeout, err := calls.WaitTimeout(request.GetWaitTimeout())
+	wait, err := peers.WaitFor(request.GetWaitTimeout(), calls.MaxWait)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +147,7 @@ func (s *Service) apply(ctx context.Context, request *pharosv1.ApplyRequest, pre
 	release()
 	response.Version = result.Version
 	if request.GetWait() && result.Version > 0 { // every node starts with version 0
-		response.Nodes = s.Peers.AwaitOwner(ctx, note.Owner, result.Revision, timeout)
+		response.Nodes = s.Peers.AwaitOwner(ctx, note.Owner, result.Revision, wait)
 		response.Warnings = append(response.Warnings, s.Peers.FirewallWarnings(ctx, note.Owner, result.Revision, response.Nodes)...)
 	}
 	return response, nil

@@ -26,19 +26,19 @@ const DeadFor = 2 * time.Second
 
 // AwaitRevision asks all live members in parallel to answer when they run a revision.
 func (g *Group) AwaitRevision(ctx context.Context, revision uint64, timeout time.Duration) []*pharosv1.NodeApplied {
-	return g.await(ctx, nil, revision, timeout)
+	return g.await(ctx, nil, revision, Wait{Limit: timeout})
 }
 
 // AwaitOwner is like AwaitRevision, but a member also fails if it runs the revision without an owner's part of it. For the
 // platform, that means that its new settings of neighbors or VIPs do not work there.
-func (g *Group) AwaitOwner(ctx context.Context, owner string, revision uint64, timeout time.Duration) []*pharosv1.NodeApplied {
-	return g.await(ctx, &owner, revision, timeout)
+func (g *Group) AwaitOwner(ctx context.Context, owner string, revision uint64, wait Wait) []*pharosv1.NodeApplied {
+	return g.await(ctx, &owner, revision, wait)
 }
 
-func (g *Group) await(ctx context.Context, owner *string, revision uint64, timeout time.Duration) []*pharosv1.NodeApplied {
+func (g *Group) await(ctx context.Context, owner *string, revision uint64, wait Wait) []*pharosv1.NodeApplied {
 	admission.Pause(ctx)
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
+	ctx, stop := wait.start(ctx, func() bool { return len(g.changing()) > 0 })
+	defer stop()
 	members := g.Live()
 	answers := make([]*pharosv1.NodeApplied, len(members))
 	var asked sync.WaitGroup
@@ -47,7 +47,7 @@ func (g *Group) await(ctx context.Context, owner *string, revision uint64, timeo
 			start := time.Now()
 			answer := &pharosv1.NodeApplied{Node: member.Name}
 			if reason := g.waitOne(ctx, member, owner, revision); reason != nil {
-				answer.Reason = reason.Error()
+				answer.Reason, answer.InProgress = reason.Error(), errors.Is(reason, errInProgress)
 			} else {
 				answer.Applied = true
 			}
@@ -68,6 +68,9 @@ func (g *Group) waitOne(ctx context.Context, member Member, owner *string, revis
 	case err != nil && errors.Is(context.Cause(ctx), ErrDown):
 		return ErrDown
 	case err != nil && (ctx.Err() != nil || late(err)):
+		if slices.Contains(g.changing(), member.Name) {
+			return errInProgress
+		}
 		return errors.New("the node did not confirm the version in time")
 	case err != nil:
 		return errors.New(g.ReasonFor(member.Name, err))

@@ -54,6 +54,8 @@ type Member struct {
 	Software       string        // the version of its program; empty if it sends none
 	Outdated       bool          // its build cannot read something in the log
 	Partial        bool          // it runs its version without the newest objects of some owner
+	Changing       bool          // it tries new settings of neighbors or VIPs, or waits for its turn
+	ChangeFailed   bool          // the new settings of its neighbors do not work
 	LogFailed      bool          // its log is unusable, so it takes no part in Raft
 	Memory         uint64        // The member may use this many bytes. It is 0 if unknown.
 

@@ -287,7 +287,7 @@ type ApplyRequest struct {
 	Document    []byte                 `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"`                          // YAML, at most 16 MiB
 	DryRun      bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`               // validate and compare only
 	Wait        bool                   `protobuf:"varint,4,opt,name=wait,proto3" json:"wait,omitempty"`                                 // answer when every live node runs the version
-	WaitTimeout *durationpb.Duration   `protobuf:"bytes,5,opt,name=wait_timeout,json=waitTimeout,proto3" json:"wait_timeout,omitempty"` // default 10s
+	WaitTimeout *durationpb.Duration   `protobuf:"bytes,5,opt,name=wait_timeout,json=waitTimeout,proto3" json:"wait_timeout,omitempty"` // default: 25s after any change of neighbors or VIPs has ended, at most 10m
 	// base, if set, is the version that the document was made from: any other
 	// present version is a FAILED_PRECONDITION. Not set: the last writer wins.
 	Base *uint64 `protobuf:"varint,6,opt,name=base,proto3,oneof" json:"base,omitempty"`
@@ -422,7 +422,7 @@ type BeginTrialRequest struct {
 	File        string               `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
 	Document    []byte               `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"`
 	DryRun      bool                 `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	WaitTimeout *durationpb.Duration `protobuf:"bytes,5,opt,name=wait_timeout,json=waitTimeout,proto3" json:"wait_timeout,omitempty"` // until the nodes concerned run it; default 10s
+	WaitTimeout *durationpb.Duration `protobuf:"bytes,5,opt,name=wait_timeout,json=waitTimeout,proto3" json:"wait_timeout,omitempty"` // until the nodes concerned run it; default as in ApplyRequest, up to half of `for`
 	Base        *uint64              `protobuf:"varint,6,opt,name=base,proto3,oneof" json:"base,omitempty"`
 	AllowEmpty  bool                 `protobuf:"varint,7,opt,name=allow_empty,json=allowEmpty,proto3" json:"allow_empty,omitempty"`
 	Comment     string               `protobuf:"bytes,8,opt,name=comment,proto3" json:"comment,omitempty"`
@@ -1655,6 +1655,7 @@ type NodeApplied struct {
 	Applied       bool                   `protobuf:"varint,2,opt,name=applied,proto3" json:"applied,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"` // why not
 	Took          *durationpb.Duration   `protobuf:"bytes,4,opt,name=took,proto3" json:"took,omitempty"`
+	InProgress    bool                   `protobuf:"varint,5,opt,name=in_progress,json=inProgress,proto3" json:"in_progress,omitempty"` // the wait has ended before the node's change of neighbors or VIPs, which has not failed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1715,6 +1716,13 @@ func (x *NodeApplied) GetTook() *durationpb.Duration {
 		return x.Took
 	}
 	return nil
+}
+
+func (x *NodeApplied) GetInProgress() bool {
+	if x != nil {
+		return x.InProgress
+	}
+	return false
 }
 
 type SetRequest struct {
@@ -15364,12 +15372,14 @@ const file_cluster_api_pharosv1_pharos_proto_rawDesc = "" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12+\n" +
 	"\achanges\x18\x02 \x03(\v2\x11.pharos.v1.ChangeR\achanges\x12,\n" +
 	"\x05nodes\x18\x03 \x03(\v2\x16.pharos.v1.NodeAppliedR\x05nodes\x12\x1a\n" +
-	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\x82\x01\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\xa3\x01\n" +
 	"\vNodeApplied\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aapplied\x18\x02 \x01(\bR\aapplied\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12-\n" +
-	"\x04took\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04took\"\xa0\x02\n" +
+	"\x04took\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04took\x12\x1f\n" +
+	"\vin_progress\x18\x05 \x01(\bR\n" +
+	"inProgress\"\xa0\x02\n" +
 	"\n" +
 	"SetRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x19\n" +

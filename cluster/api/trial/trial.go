@@ -58,7 +58,7 @@ func (s *Service) BeginTrial(ctx context.Context, request *pharosv1.BeginTrialRe
 	if request.GetNode() != "" && !request.GetCanary() {
 		return nil, status.Error(codes.InvalidArgument, "a node can be named only for a canary trial: in other trials, all nodes run the configuration")
 	}
-	timeout, err := calls.WaitTimeout(request.GetWaitTimeout())
+	wait, err := peers.WaitFor(request.GetWaitTimeout(), last/2) // The caller needs time to confirm.
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +100,7 @@ func (s *Service) BeginTrial(ctx context.Context, request *pharosv1.BeginTrialRe
 	}
 	response.Trial = view.Trial(s.Cluster.State(), owner)
 	release()
-	response.Nodes = s.Peers.AwaitOwner(ctx, request.GetOwner(), result.Revision, timeout)
+	response.Nodes = s.Peers.AwaitOwner(ctx, request.GetOwner(), result.Revision, wait)
 	if on != "" {
 		response.Nodes = slices.DeleteFunc(response.Nodes, func(n *pharosv1.NodeApplied) bool { return n.GetNode() != on })
 	}

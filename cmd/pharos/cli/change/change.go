@@ -3,7 +3,6 @@
 package change
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -20,12 +19,20 @@ import (
 	"github.com/pharos-lb/pharos/cmd/pharos/cli"
 )
 
+const (
+	// maxWait is the longest time for which a node waits for the others.
+	maxWait = 10 * time.Minute
+	// leastLongWait is the time that a short --timeout leaves to the nodes in a command that has --wait-timeout.
+	leastLongWait = 10 * time.Second
+)
+
 // Flags holds the flags of the commands that change the configuration, and makes the change.
 type Flags struct {
 	trial        trialFlags
 	wait, dryRun bool
 	Force        bool          // An edit may take the last usable server out of a pool.
-	waitTimeout  time.Duration // 0: what --timeout leaves
+	waitTimeout  time.Duration // 0: not given
+	bounded      bool          // --timeout is given; set by Check
 	comment      string
 	tries        bool // the change is tried first; set by check
 	// Committed is called with the new version, if a change that is not tried has made one. It may be nil.
@@ -43,14 +50,15 @@ func (f *Flags) Add(cmd *cobra.Command) {
 // AddLong adds the flags of commands whose change may take long on the nodes.
 func (f *Flags) AddLong(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.wait, "wait", false, "return when every live node runs the new version")
-	cmd.Flags().DurationVar(&f.waitTimeout, "wait-timeout", 10*time.Second, "how long --wait waits, at most 10m")
+	cmd.Flags().DurationVar(&f.waitTimeout, "wait-timeout", 0,
+		"how long --wait waits, at most 10m (default: 25s, or longer while neighbors or VIPs are being changed)")
 	f.addDryRun(cmd)
 	f.addCommon(cmd)
 }
 
 // AddInteractive adds the flags that also make sense for a change that somebody makes by hand in an editor.
 func (f *Flags) AddInteractive(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.wait, "wait", false, "return when every live node runs the new version, or after --timeout")
+	cmd.Flags().BoolVar(&f.wait, "wait", false, "return when every live node runs the new version, or after --timeout if that is given")
 	f.addCommon(cmd)
 }
 
@@ -68,16 +76,24 @@ func (f *Flags) Check(cmd *cobra.Command) (err error) {
 	if cmd.Flags().Changed("wait-timeout") && f.waitTimeout <= 0 {
 		return cli.Usage(cmd, "--wait-timeout %v: must be more than 0", f.waitTimeout)
 	}
+	f.bounded = cmd.Flags().Changed("timeout")
+	if timeout, _ := cmd.Flags().GetDuration("timeout"); f.bounded && f.waitTimeout == 0 && cmd.Flags().Lookup("wait-timeout") != nil {
+		f.waitTimeout = max(waitWithin(timeout), leastLongWait)
+	}
 	f.tries, err = f.trial.asked(cmd)
 	return err
 }
 
 // Allowance returns how much longer than other commands this one may take.
 func (f *Flags) Allowance() time.Duration {
-	if !f.tries {
-		return f.waitTimeout
+	wait := f.waitTimeout
+	if wait == 0 && !f.bounded && (f.wait || f.tries) {
+		wait = maxWait
 	}
-	return f.waitTimeout + f.trial.canary + trialLate
+	if !f.tries {
+		return wait
+	}
+	return wait + f.trial.canary + trialLate
 }
 
 // Apply makes the change that a request describes, or tries it, and shows the result.
@@ -113,8 +129,15 @@ func (f *Flags) set(ctx context.Context, o *cli.Options, cmd *cobra.Command, cli
 	return f.show(o, cmd, ResultOf(answer))
 }
 
+// waitLimit returns nil if no timeout is given, so that the node waits as long as the change makes progress.
 func (f *Flags) waitLimit(o *cli.Options) *durationpb.Duration {
-	return durationpb.New(cmp.Or(f.waitTimeout, waitWithin(o.Timeout)))
+	switch {
+	case f.waitTimeout > 0:
+		return durationpb.New(f.waitTimeout)
+	case f.bounded:
+		return durationpb.New(waitWithin(o.Timeout))
+	}
+	return nil
 }
 
 func (f *Flags) show(o *cli.Options, cmd *cobra.Command, view Result) error {
@@ -130,7 +153,7 @@ func (f *Flags) show(o *cli.Options, cmd *cobra.Command, view Result) error {
 
 // waitWithin returns how long the nodes may take, so that the answer comes before a timeout.
 func waitWithin(timeout time.Duration) time.Duration {
-	return min(max(timeout-cli.AnswerMargin, timeout/2), 10*time.Minute)
+	return min(max(timeout-cli.AnswerMargin, timeout/2), maxWait)
 }
 
 // AwaitsConfirm reports whether the change is rolled back unless somebody confirms it.

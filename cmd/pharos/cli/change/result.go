@@ -98,13 +98,28 @@ func (v Result) unapplied() error {
 	if len(names) == 0 {
 		return nil
 	}
+	if v.inProgress() {
+		return fmt.Errorf("the cluster has accepted version %d, and the change is still in progress on %s: %s",
+			v.Version, strings.Join(names, ", "), continues)
+	}
 	return fmt.Errorf("the cluster has accepted version %d, but it does not run on %s: fix the reason that is shown, or apply a corrected configuration", v.Version, strings.Join(names, ", "))
+}
+
+const continues = `it continues without this command: "pharos get neighbors" shows the sessions, and "pharos status" any failure`
+
+// inProgress reports whether the wait has ended during a change of neighbors or VIPs, and no node has failed.
+func (v Result) inProgress() bool {
+	failed := slices.ContainsFunc(v.Nodes, func(n views.Applied) bool { return !n.Applied && !n.InProgress })
+	return !failed && len(views.Unapplied(v.Nodes)) > 0
 }
 
 // untried returns an error if a node cannot run the configuration on trial.
 func (v Result) untried() error {
+	if v.inProgress() {
+		return fmt.Errorf("the change on trial is still in progress on %s: %s", strings.Join(views.Unapplied(v.Nodes), ", "), continues)
+	}
 	for _, n := range v.Nodes {
-		if !n.Applied {
+		if !n.Applied && !n.InProgress {
 			return fmt.Errorf("%s cannot run the configuration: %s: %s rolls it back immediately", n.Node, n.Reason, v.Trial.Command("trial abort"))
 		}
 	}

@@ -22,6 +22,8 @@ type Applied struct {
 	Applied bool   `json:"applied"`
 	Reason  string `json:"reason,omitempty"`
 	Took    string `json:"took"`
+	// InProgress says that the wait has ended before the node's change of neighbors or VIPs.
+	InProgress bool `json:"in_progress,omitempty"`
 }
 
 // ChangesOf converts the API's messages.
@@ -50,7 +52,10 @@ func ChangeLines(w io.Writer, changes []Change) {
 // AppliedOf converts the API's messages.
 func AppliedOf(nodes []*pharosv1.NodeApplied) (all []Applied) {
 	for _, n := range nodes {
-		all = append(all, Applied{Node: n.GetNode(), Applied: n.GetApplied(), Reason: n.GetReason(), Took: cli.Duration(n.GetTook().AsDuration())})
+		all = append(all, Applied{
+			Node: n.GetNode(), Applied: n.GetApplied(), Reason: n.GetReason(), Took: cli.Duration(n.GetTook().AsDuration()),
+			InProgress: n.GetInProgress(),
+		})
 	}
 	return all
 }
