@@ -193,8 +193,10 @@ func (n *Node) newDataPlane() (err error) {
 	n.ports = portfilter.New(n.config.Name, n.logger)
 	n.addrs = addr.New(addr.Config{StateFile: filepath.Join(n.opts.Dir, "addresses.json"), Cover: n.ports.Cover, Logger: n.logger})
 	n.access, err = nodefile.OpenAccessLog(n.opts.Dir, n.config)
-	if errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ENOSPC) {
-		// The disk fails or is full. The node can serve traffic without an access log.
+	diskFails := errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ENOSPC)
+	// logrotate may have given the file to root on all nodes. An upgrade is refused instead, since the old process still has a log.
+	if diskFails || errors.Is(err, syscall.EACCES) && n.predecessor() == nil {
+		// The node can serve traffic without an access log.
 		n.logger.Error("could not open the access log, so requests are not logged", "error", err)
 		n.noteFailure("the access log", err)
 	} else if err != nil {

@@ -155,14 +155,14 @@ func (s *testbed) upgradesThatFail(t *testing.T) {
 		s.must("n3", "pharos", "undrain", "n3") // refused if it were not
 		s.awaitNextHops(hop1, hop2, hop3)
 	})
-	t.Run("SIGUSR2 upgrades, and SIGTERM reaches the successor", func(t *testing.T) {
+	t.Run("SIGHUP does nothing, SIGUSR2 upgrades, and SIGTERM reaches the successor", func(t *testing.T) {
 		s.t = t
 		pid, err := s.lab.Pid("n2")
 		if err != nil {
 			t.Fatal(err)
 		}
 		started := strings.Count(s.log("n2"), "node started")
-		if err := syscall.Kill(pid, syscall.SIGUSR2); err != nil {
+		if err := errors.Join(syscall.Kill(pid, syscall.SIGHUP), syscall.Kill(pid, syscall.SIGUSR2)); err != nil {
 			t.Fatal(err)
 		}
 		s.await("another process that runs n2", func() error {

@@ -3,7 +3,9 @@ package accesslog
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -36,6 +38,7 @@ type feed struct {
 	problem atomic.Pointer[string] // This says why the sink does not work. It is nil if the sink works or is only too slow.
 	stalled atomic.Bool            // lines wait because of fault
 	refusal atomic.Pointer[string] // why lines that were sent did not arrive; tell takes it
+	denied  atomic.Pointer[string] // why the node may not open the file that has replaced its own
 	said    uint64                 // value of dropped at the last line about it
 	json    bool                   // the last line was JSON
 
@@ -77,7 +80,13 @@ func (f *feed) run(ctx context.Context, logger *slog.Logger) {
 			note(f.write(ctx, b))
 		case <-look.C:
 			look.Reset(clock.UntilNext(time.Second))
-			if err := f.to.look(ctx, logger); err != nil {
+			err := f.to.look(ctx, logger)
+			if errors.Is(err, fs.ErrPermission) {
+				f.denied.Store(new(err.Error()))
+			} else {
+				f.denied.Store(nil)
+			}
+			if err != nil {
 				note(0, err)
 				continue
 			}
@@ -167,6 +176,9 @@ func (f *feed) trouble() string {
 		return fmt.Sprintf("access log, %s: %d lines were dropped: %s", f.name, f.dropped.Load()-d.before, reasonOf(cmp.Or(problem, d.reason)))
 	case problem != nil && f.stalled.Load():
 		return fmt.Sprintf("access log, %s: lines are waiting to be sent: %s", f.name, *problem)
+	}
+	if denied := f.denied.Load(); denied != nil {
+		return fmt.Sprintf("access log, %s: %s: give the file and its directory to the node's user, also in logrotate's \"create\"", f.name, *denied)
 	}
 	return ""
 }

@@ -2,8 +2,8 @@ package pairs
 
 import (
 	"errors"
-	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/pharos-lb/pharos/proxy/reload"
@@ -124,11 +124,8 @@ func (p *Loader) read(before []Pair) (next []Pair, warnings []string, err error)
 		next = append(next, pair)
 	}
 	if len(next) == 0 {
-		reasons := make([]error, 0, len(warnings))
-		for _, w := range warnings {
-			reasons = append(reasons, errors.New(w))
-		}
-		return nil, nil, errors.Join(append([]error{fmt.Errorf("%s has no certificate with its key", p.source.Directory)}, reasons...)...)
+		reasons := append([]string{p.source.Directory + " has no certificate with its key"}, warnings...)
+		return nil, nil, errors.New(strings.Join(reasons, "; "))
 	}
 	return next, warnings, nil
 }

@@ -55,8 +55,8 @@ func (s Source) places() ([]place, error) {
 	for _, e := range entries {
 		path := filepath.Join(s.Directory, e.Name())
 		if info, err := os.Stat(path); err == nil && info.IsDir() { // it may be a symbolic link
-			// If the link is there but cannot be followed, the pair is broken, and not removed.
-			if _, err := os.Lstat(filepath.Join(path, certbotChain)); err == nil {
+			// If the link is there but cannot be followed, or the directory cannot be entered, the pair is broken, and not removed.
+			if _, err := os.Lstat(filepath.Join(path, certbotChain)); !errors.Is(err, fs.ErrNotExist) {
 				all = append(all, place{e.Name(), filepath.Join(path, certbotChain), filepath.Join(path, certbotKey)})
 			}
 			continue
@@ -109,7 +109,12 @@ func readFile(path string) ([]byte, error) {
 }
 
 // read reads the files of a pair.
-func (p place) read() (Pair, error) {
+func (p place) read() (_ Pair, err error) {
+	defer func() {
+		if errors.Is(err, fs.ErrPermission) {
+			err = fmt.Errorf("%w (let the node's group read the file and enter its directories)", err)
+		}
+	}()
 	chain, err := readFile(p.chain)
 	if err != nil {
 		return Pair{}, err

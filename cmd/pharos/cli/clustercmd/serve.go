@@ -76,6 +76,8 @@ node, even in a container.`,
 			// Do this before anything else: SIGUSR2 ends a process that does not handle it.
 			signals := make(chan os.Signal, 8)
 			signal.Notify(signals, syscall.SIGTERM, os.Interrupt, syscall.SIGUSR2)
+			// Scripts of logrotate and certbot send SIGHUP to other proxies. The node follows such files without a signal.
+			signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 			if !cmd.Flags().Changed("wait") {
 				wait = handover.Managed()
 			}
