@@ -174,7 +174,7 @@ func compose(c Config) *Server {
 	builds := compat.New(compat.Config{
 		Self: c.Identity.Name(), Dir: c.Dir, Cluster: c.Cluster, Members: group.MemberNames, Heartbeats: group.Heartbeats, Ask: group.AskBuild, Logger: c.Logger,
 	})
-	ports := &portcheck.Checker{Self: c.Identity.Name(), Members: group, Gossip: c.ProbeGossip, Logger: c.Logger}
+	ports := &portcheck.Checker{Self: c.Identity.Name(), Members: group, Leader: c.Cluster.Leader, Gossip: c.ProbeGossip, Logger: c.Logger}
 	preparer := prepare.New(h, c.Liveness, redactor, builds, refusals, c.Memory, c.ExpectHeap)
 	proposer := &leader.Service{Host: h, Peers: group, Builds: builds, Validate: preparer.Validate, CheckTrials: preparer.CheckTrials, Clock: c.ClusterTime, LeaderWait: c.LeaderWait, ReadWait: c.ReadWait}
 	auditor := &auditing.Service{Host: h, Peers: group, Audits: audit.Open(c.Dir, c.Identity.Name(), audit.Usual, c.Logger), Stopping: stopping}

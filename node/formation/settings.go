@@ -170,7 +170,8 @@ func ParsePeers(list []string) ([]netip.AddrPort, error) {
 	for _, text := range list {
 		peer, err := nodefile.ParseHostPort(nodefile.WithControlPort(text))
 		if err != nil || peer.Addr().IsMulticast() || peer.Addr().Is6() && peer.Addr().IsLinkLocalUnicast() {
-			return nil, fmt.Errorf("the peer %q is invalid: it must be an IP address that the other nodes can reach, with an optional port", text)
+			return nil, fmt.Errorf("the peer %q is invalid: it must be an IP address that the other nodes can reach, "+
+				"with an optional port, and without a prefix length", text)
 		}
 		if slices.Contains(peers, peer) { // A template that repeats the own address would make each machine a cluster.
 			return nil, fmt.Errorf("the peer %s is listed twice: list each node once", text)

@@ -44,6 +44,7 @@ type GossipProbe func(name string, control netip.AddrPort) (address netip.AddrPo
 type Checker struct {
 	Self    string
 	Members Members
+	Leader  func() (name, address string)
 	Gossip  GossipProbe // nil: Run does nothing
 	Logger  *slog.Logger
 	dial    func(ctx context.Context, address netip.AddrPort) bool // nil, except in tests
@@ -204,5 +205,6 @@ func (c *Checker) runs(ctx context.Context, name string, p probes) bool {
 		_, err := c.Members.AskBuild(ctx, name)
 		return err == nil
 	}
-	return slices.ContainsFunc(c.Members.Live(), func(m peers.Member) bool { return m.Name == name })
+	leader, _ := c.Leader() // A leader keeps its role over the connections that it has opened itself.
+	return name == leader || slices.ContainsFunc(c.Members.Live(), func(m peers.Member) bool { return m.Name == name })
 }

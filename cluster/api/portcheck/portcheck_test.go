@@ -17,7 +17,7 @@ import (
 // other is the member n2, behind a firewall that drops packets.
 type other struct {
 	control, gossipTCP, gossipUDP bool // the open ports
-	alive, hangs                  bool
+	alive, hangs, leads           bool
 	roundTrip                     time.Duration
 }
 
@@ -30,6 +30,13 @@ func (o other) Live() []peers.Member {
 		return o.OtherMembers()
 	}
 	return nil
+}
+
+func (o other) leader() (name, address string) {
+	if o.leads {
+		return "n2", ""
+	}
+	return "", ""
 }
 
 func (o other) AskBuild(context.Context, string) ([]string, error) {
@@ -50,6 +57,7 @@ func TestAClosedPortOfARunningMemberIsNamed(t *testing.T) {
 		"gossip over UDP":  {other{control: true, gossipTCP: true}, "n1 on UDP port 7946"},
 		"control":          {other{gossipTCP: true, gossipUDP: true}, "n1 on TCP port 7443 (Raft and commands):"},
 		"it only calls us": {other{alive: true}, "7443 (Raft and commands) or TCP and UDP port 7946"},
+		"it only leads":    {other{leads: true}, "7443 (Raft and commands) or TCP and UDP port 7946"},
 		"it is dead":       {other{}, ""},
 		"it hangs":         {other{control: true, gossipTCP: true, hangs: true, alive: true}, ""},
 		"it is far away":   {other{control: true, gossipTCP: true, roundTrip: 140 * time.Millisecond}, ""},
@@ -66,7 +74,7 @@ func TestAClosedPortOfARunningMemberIsNamed(t *testing.T) {
 					return true
 				}
 				c := &Checker{
-					Self: "n1", Members: tt.other, Logger: slog.New(slog.DiscardHandler),
+					Self: "n1", Members: tt.other, Leader: tt.leader, Logger: slog.New(slog.DiscardHandler),
 					Gossip: func(_ string, control netip.AddrPort) (netip.AddrPort, func(context.Context) bool) {
 						ping := func(ctx context.Context) bool { return answers(ctx, tt.gossipUDP) }
 						return netip.AddrPortFrom(control.Addr(), 7946), ping

@@ -22,12 +22,17 @@ upgrade | 1)
 	# After a rollback to a release whose unit needs root, the handover would leave the node without its hooks and privileges.
 	if [ -d /run/systemd/system ] && ! grep -qs '^User=' /usr/lib/systemd/system/pharos.service; then
 		rm -f /etc/systemd/system/pharos.service.d/10-upgraded-as-root.conf
+		mkdir -p /etc/systemd/system/pharos.service.d
+		printf '%s\n' '# Root needs this for files that were given to the user pharos, such as an access log. An upgrade removes it.' \
+			'[Service]' CapabilityBoundingSet=CAP_DAC_OVERRIDE >/etc/systemd/system/pharos.service.d/10-rolled-back.conf
 		systemctl daemon-reload
 		if [ "$(stat -L -c %U /var/lib/pharos)" = pharos ]; then
 			echo "This version of Pharos runs as root, so its service is restarted."
-			systemctl try-restart pharos.service
+			systemctl try-restart pharos.service || echo "It has not started: see journalctl -u pharos" >&2
 		fi
-		systemctl stop pharos-programs.socket pharos-bpf.socket 2>/dev/null || true # systemd may not know them any more
+		# systemd may not know these any more.
+		systemctl stop pharos-programs.socket pharos-programs.service pharos-bpf.socket 2>/dev/null || true
+		systemctl reset-failed 'pharos-programs.*' 'pharos-bpf*' 2>/dev/null || true
 	fi
 	;;
 esac

@@ -12,6 +12,7 @@ if ! getent passwd pharos >/dev/null; then
 		useradd --system --user-group --no-create-home --home-dir /var/lib/pharos --shell /usr/sbin/nologin pharos
 	fi
 fi
+rm -f /etc/systemd/system/pharos.service.d/10-rolled-back.conf
 # A node that ran as root stays root, also after a crash, until leave-root has found that nothing needs it. A unit with
 # another user would give that user the data directory at the next reload, under the running process.
 data=/var/lib/pharos unit=/usr/lib/systemd/system/pharos.service

@@ -183,7 +183,9 @@ func firstReason(v VIP) string {
 	case 1:
 		return v.Reasons[0].Message
 	default:
-		return fmt.Sprintf("%s (and %d more)", v.Reasons[0].Message, n-1)
+		// A firewall also explains the other reasons, such as failed probes.
+		first := max(0, slices.IndexFunc(v.Reasons, func(r Reason) bool { return r.Code == "firewall_blocks" }))
+		return fmt.Sprintf("%s (and %d more)", v.Reasons[first].Message, n-1)
 	}
 }
 
