@@ -50,12 +50,11 @@ func (n *Node) checkFirewall(ctx context.Context, ports map[firewall.Port]bool) 
 
 // FirewallWarning implements host.Node.
 func (a nodeAPI) FirewallWarning(ctx context.Context, owner string) string {
-	refused := a.n.selfCheck.Refused(ctx)
+	refused := firewall.Unused(a.n.selfCheck.Refused(ctx))
 	if len(refused) > 0 && owner != config.Platform {
 		c := a.n.reconciler.View().Config
 		c.Listeners = slices.DeleteFunc(slices.Clone(c.Listeners), func(l config.Listener) bool { return l.Owner != owner })
 		own := probe.FirewallPorts(slices.Values(plan.ProbeTargets(c)))
-		refused = maps.Clone(refused)
 		maps.DeleteFunc(refused, func(p firewall.Port, _ firewall.Refusal) bool { return !own[p] })
 	}
 	if len(refused) == 0 {

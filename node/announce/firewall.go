@@ -3,6 +3,7 @@ package announce
 import (
 	"fmt"
 	"iter"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -15,6 +16,8 @@ import (
 
 // The nodes compare the ports that their firewalls refuse as they compare pools: see shortage.go. So a port that is closed on all
 // nodes costs no node its VIP. The UDP port of HTTP/3 is only shown, since its clients fall back to TCP.
+// A port that only some networks reach is worse than an open one, and better than a closed one. Whether clients use it does not
+// count in the comparison, since a node that has withdrawn gets none.
 
 // firewallLag is how much earlier or later than this node another one may notice the same change of its firewall.
 const firewallLag = 2 * time.Second
@@ -22,12 +25,23 @@ const firewallLag = 2 * time.Second
 // mostTold is how many refused ports a node names in its heartbeats, whose filter would otherwise fill up.
 const mostTold = 24
 
-var (
-	toldSomePorts = member.Need{Pool: "@ports"}                // the firewall refuses a port that counts
-	toldManyPorts = member.Need{Pool: "@ports", MinHealthy: 1} // more than mostTold, so any port may be among them
+// access is what a port needs of a firewall. Each kind is compared separately.
+type access string
+
+const (
+	anybody   access = "@"     // some client can reach the port
+	everybody access = "@all " // not only the networks that may reach the whole machine
 )
 
-func portNeed(p firewall.Port) member.Need { return member.Need{Pool: "@" + p.String()} }
+var accesses = []access{anybody, everybody}
+
+// toldSomePorts says that the firewall refuses a port that counts.
+var toldSomePorts = member.Need{Pool: "@ports"}
+
+// manyPorts says that more than mostTold ports lack the access, so any port may be among them.
+func (a access) manyPorts() member.Need { return member.Need{Pool: string(a) + "ports", MinHealthy: 1} }
+
+func (a access) need(p firewall.Port) member.Need { return member.Need{Pool: string(a) + p.String()} }
 
 func isPortNeed(n member.Need) bool { return strings.HasPrefix(n.Pool, "@") }
 
@@ -35,9 +49,12 @@ func portOf(l *config.Listener, a netip.Addr) firewall.Port {
 	return firewall.Port{AddrPort: netip.AddrPortFrom(a, l.Port), UDP: l.Protocol == config.ProtocolUDP}
 }
 
-// refuses reports whether the firewall of the node with these shortfalls may refuse a port.
-func refuses(told *member.Shortfalls, p firewall.Port) bool {
-	return told != nil && told.Has(toldSomePorts) && (told.Has(toldManyPorts) || told.Has(portNeed(p)))
+// refuses reports whether the firewall of the node with these shortfalls may refuse an access to a port.
+func refuses(told *member.Shortfalls, a access, p firewall.Port) bool {
+	if told == nil || !told.Has(toldSomePorts) {
+		return false
+	}
+	return told.Has(a.manyPorts()) || told.Has(a.need(p)) || a == everybody && refuses(told, anybody, p)
 }
 
 // countedPorts yields the ports that count for some addresses of a VIP.
@@ -53,9 +70,9 @@ func (s *snapshot) countedPorts(vip string, addresses []netip.Addr) iter.Seq[fir
 	}
 }
 
-func (s *snapshot) isRefused(p firewall.Port) bool {
-	_, refused := s.Probes.Refused[p]
-	return refused
+func (s *snapshot) isRefused(a access, p firewall.Port) bool {
+	why, refused := s.Probes.Refused[p]
+	return refused && (a == everybody || why.Closed())
 }
 
 // tellRefused adds the refused ports to the node's shortfalls.
@@ -63,20 +80,23 @@ func (s *snapshot) tellRefused() {
 	if len(s.Probes.Refused) == 0 {
 		return
 	}
-	var needs []member.Need
-	for _, v := range s.Running.Snapshot.Config.VIPs {
-		for p := range s.countedPorts(v.Name, v.Addresses) {
-			if s.isRefused(p) && len(needs) <= mostTold {
-				needs = append(needs, portNeed(p))
+	for _, a := range accesses {
+		var needs []member.Need
+		for _, v := range s.Running.Snapshot.Config.VIPs {
+			for p := range s.countedPorts(v.Name, v.Addresses) {
+				implied := a == everybody && s.isRefused(anybody, p)
+				if s.isRefused(a, p) && !implied && len(needs) <= mostTold {
+					needs = append(needs, a.need(p))
+				}
 			}
 		}
-	}
-	if len(needs) > mostTold {
-		needs = []member.Need{toldManyPorts}
-	}
-	for _, need := range needs {
-		s.shortage.told.Add(need)
-		s.shortage.told.Add(toldSomePorts)
+		if len(needs) > mostTold {
+			needs = []member.Need{a.manyPorts()}
+		}
+		for _, need := range needs {
+			s.shortage.told.Add(need)
+			s.shortage.told.Add(toldSomePorts)
+		}
 	}
 }
 
@@ -94,11 +114,13 @@ func (s *snapshot) comparePorts(other member.Meta, v config.VIP, addresses []net
 		}
 	}
 	for _, p := range ports {
-		switch theirs := refuses(other.Shortfalls, p); {
-		case theirs && !refuses(&s.shortage.told, p):
-			return nil, true
-		case !theirs && s.isRefused(p):
-			gains = append(gains, portNeed(p))
+		for _, a := range accesses {
+			switch theirs := refuses(other.Shortfalls, a, p); {
+			case theirs && !refuses(&s.shortage.told, a, p):
+				return nil, true
+			case !theirs && s.isRefused(a, p):
+				gains = append(gains, a.need(p))
+			}
 		}
 	}
 	return gains, false
@@ -121,12 +143,16 @@ func (s *snapshot) seeFirewall(o *Observation, v config.VIP, a netip.Addr) {
 			}
 		}
 	}
+	if unused := firewall.Unused(refused); len(unused) > 0 {
+		o.Refused = []string{firewall.Describe(unused)}
+	}
+	maps.DeleteFunc(refused, func(_ firewall.Port, why firewall.Refusal) bool { return !why.Used })
 	if len(refused) > 0 {
-		o.Refused = []string{firewall.Describe(refused)}
+		o.Restricted = []string{firewall.Describe(refused)}
 	}
 	inherited := !s.ProbeFrom.IsZero() && slices.Contains(s.Inherited, v.Name)
 	for p := range s.countedPorts(v.Name, []netip.Addr{a}) {
-		o.Blocked = o.Blocked || s.isRefused(p)
+		o.Blocked = o.Blocked || s.isRefused(anybody, p)
 		o.FirewallPending = o.FirewallPending || s.Probes.Unchecked[p] && !inherited
 	}
 }
@@ -138,7 +164,8 @@ func (s *snapshot) firewallHealth(v config.VIP, a netip.Addr, peers []*member.Me
 	}
 	closed := 0
 	for p := range s.countedPorts(v.Name, []netip.Addr{a}) {
-		if s.isRefused(p) && !slices.ContainsFunc(peers, func(m *member.Meta) bool { return !refuses(m.Shortfalls, p) }) {
+		admits := func(m *member.Meta) bool { return !refuses(m.Shortfalls, anybody, p) }
+		if s.isRefused(anybody, p) && !slices.ContainsFunc(peers, admits) {
 			closed++
 		}
 	}

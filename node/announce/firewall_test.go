@@ -17,7 +17,8 @@ import (
 	"github.com/pharos-lb/pharos/vip/firewall"
 )
 
-// behindFirewall returns a node whose firewall refuses some ports, such as "80", "udp443" or "80v6".
+// behindFirewall returns a node whose firewall refuses some ports, such as "80", "udp443" or "80v6". One network reaches "80few",
+// and clients have used "80used".
 func behindFirewall(mode config.Mode, ports string) *Facts {
 	c := config.Config{
 		VIPs:   []config.VIP{{Name: "web", Mode: mode, Addresses: []netip.Addr{nodetest.Web4, nodetest.Web6}}},
@@ -46,6 +47,9 @@ func behindFirewall(mode config.Mode, ports string) *Facts {
 			if slices.Contains(words, word) || ports == "many" && word == l.Name && l.Port >= 1000 {
 				f.Probes.Refused[p] = firewall.Refusal{Interfaces: "eth0"}
 			}
+			if used := slices.Contains(words, word+"used"); used || slices.Contains(words, word+"few") {
+				f.Probes.Refused[p] = firewall.Refusal{Interfaces: "eth0", Except: "192.168.77.0/24", Used: used}
+			}
 		}
 	}
 	f.Needs = NeedsOf(f.Running)
@@ -63,6 +67,12 @@ func TestWhoWithdrawsForAFirewall(t *testing.T) {
 		"one more port":                          {"80 443", "80", true},
 		"each has a port that the other lacks":   {"80", "443", false},
 		"the other node cannot tell":             {"80", "0.3.0", false},
+		"only a management network":              {"80few", "", true},
+		"and a monitor in it":                    {"80used", "", true},
+		"all nodes serve one network":            {"80few", "80few", false},
+		"only the other has seen a client":       {"80few", "80used", false},
+		"the other node admits one network":      {"80", "80few", true},
+		"the other node admits none":             {"80few", "80", false},
 		"HTTP/3":                                 {"udp443", "", false},
 		"an owner's port":                        {"8080", "", false},
 		"more than a heartbeat can name":         {"many", "", true},
@@ -99,6 +109,21 @@ func TestWhoWithdrawsForAFirewall(t *testing.T) {
 					t.Errorf("after the port has opened: %+v", g)
 				}
 			})
+		}
+	}
+}
+
+func TestASiteForOneNetworkIsHealthy(t *testing.T) {
+	for ports, reasons := range map[string]int{"80few": 1, "80used": 0} {
+		f := behindFirewall(config.ModeBGP, ports)
+		f.Running.Snapshot.Config.Listeners = f.Running.Snapshot.Config.Listeners[:1]
+		var d Decider
+		for now, i := time.Now(), 0; i < 10; i++ {
+			d.Step(f, now.Add(time.Duration(i)*time.Second))
+		}
+		g := d.Addresses()[nodetest.Web4]
+		if !g.Open || g.Rank != RankActive || strings.Count(fmt.Sprint(g.Overruled), "admits only 192.168.77.0/24") != reasons {
+			t.Errorf("%s: %+v", ports, g)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package announce
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -30,8 +31,9 @@ type Observation struct {
 	Fallen   []string // addresses of its listeners that have failed too many probes, each with the reason
 	// These concern the machine's firewall: see firewall.go.
 	Refused         []string // what it refuses, with the remedy
-	Blocked         bool     // it refuses a port that counts for the VIP
-	Admitted        bool     // Better admits clients to such a port
+	Restricted      []string // the same for ports that some clients use: a fault only if Admitted is true
+	Blocked         bool     // it closes a port that counts for the VIP
+	Admitted        bool     // Better admits more clients to such a port
 	FirewallPending bool     // such a port has not been checked yet
 
 	// Standalone means that the VIP needs no listener: it is for something else than the proxy.
@@ -152,11 +154,11 @@ func (o Observation) causes(open bool) (c causes) {
 
 // firewall adds the ports that the machine's firewall refuses.
 func (o Observation) firewall(c *causes, open bool) {
-	switch message := strings.Join(o.Refused, "; "); {
-	case message != "" && o.Admitted && o.Better != "":
-		c.add(ReasonFirewall, failure, "%s", message)
-	case message != "":
-		c.shown = append(c.shown, Reason{Code: ReasonFirewall, Message: message})
+	switch all := slices.Concat(o.Refused, o.Restricted); {
+	case len(all) > 0 && o.Admitted && o.Better != "":
+		c.add(ReasonFirewall, failure, "%s", strings.Join(all, "; "))
+	case len(o.Refused) > 0:
+		c.shown = append(c.shown, Reason{Code: ReasonFirewall, Message: strings.Join(o.Refused, "; ")})
 	case o.Admitted && o.Better != "":
 		c.add(ReasonGroup, failure, "the machine's firewall blocks a port of another VIP of the group, which %s serves", o.Better)
 	}

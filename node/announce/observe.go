@@ -128,6 +128,7 @@ func (o *Observation) join(a Observation) {
 	list(&o.Fallen, a.Fallen)
 	list(&o.Failed, a.Failed)
 	list(&o.Refused, a.Refused)
+	list(&o.Restricted, a.Restricted)
 	o.Blocked = o.Blocked || a.Blocked
 	o.FirewallPending = o.FirewallPending || a.FirewallPending
 	o.Standalone, o.Untested = o.Standalone || a.Standalone, o.Untested || a.Untested

@@ -18,6 +18,7 @@ const (
 	// elementsEvery limits the checks that changes of the firewall's sets cause.
 	elementsEvery = 10 * time.Second
 	// refusedEvery is the time between checks of refused ports, which can also open unnoticed, as through an ipset or a new route.
+	// They end once a real client has got through.
 	refusedEvery = 30 * time.Second
 )
 
@@ -83,8 +84,10 @@ func (v *SelfCheck) watchFirewall(ctx context.Context, changes func() firewall.C
 		case len(state.Unchecked) > 0:
 			due = state.Unchecked
 		case time.Since(checked) >= refusedEvery:
-			for p := range state.Refused {
-				due[p] = true
+			for p, why := range state.Refused {
+				if !why.Used {
+					due[p] = true
+				}
 			}
 		}
 		if len(due) == 0 {
@@ -98,15 +101,20 @@ func (v *SelfCheck) watchFirewall(ctx context.Context, changes func() firewall.C
 	}
 }
 
-// checkFirewall records which of some ports are refused. A port that was open must fail twice, since a firewall may refuse
+// checkFirewall records which of some ports are refused. A port that had clients must fail twice, since a firewall may refuse
 // everything for a moment while it reloads. After an error, no further port counts as refused.
 func (v *SelfCheck) checkFirewall(ctx context.Context, ports map[firewall.Port]bool, before State) error {
 	found, err := v.config.Firewall(ctx, ports)
 	again := map[firewall.Port]bool{}
-	for p := range found {
-		if _, was := before.Refused[p]; !was && !before.Unchecked[p] {
+	for p, why := range found {
+		switch was, known := before.Refused[p]; {
+		case before.Unchecked[p]:
+		case !known || why.Closed() && !was.Closed():
 			again[p] = true
 			delete(found, p)
+		case was.Used && was.Except == why.Except:
+			why.Used = true
+			found[p] = why
 		}
 	}
 	if len(again) > 0 && err == nil {
@@ -122,8 +130,8 @@ func (v *SelfCheck) checkFirewall(ctx context.Context, ports map[firewall.Port]b
 		maps.Copy(refused, found)
 		maps.DeleteFunc(refused, func(p firewall.Port, _ firewall.Refusal) bool { return !v.ports[p] })
 		changed := !maps.Equal(refused, s.Refused)
-		if changed && len(refused) > 0 {
-			v.config.Logger.Error("the machine's firewall refuses clients", "reason", firewall.Describe(refused))
+		if unused := firewall.Unused(refused); changed && len(unused) > 0 {
+			v.config.Logger.Warn("the machine's firewall refuses clients", "reason", firewall.Describe(unused))
 		}
 		matters := changed || len(unchecked) != len(s.Unchecked)
 		s.Unchecked, s.Refused = unchecked, refused

@@ -38,6 +38,25 @@ func (f *fakeFirewall) take() firewall.Change {
 	return change
 }
 
+func TestAPortStaysUsedUntilItsNetworksChange(t *testing.T) {
+	port := firewall.Port{AddrPort: netip.MustParseAddrPort("192.0.2.1:80")}
+	var found firewall.Refusal
+	v := New(Config{Firewall: func(context.Context, map[firewall.Port]bool) (map[firewall.Port]firewall.Refusal, error) {
+		return map[firewall.Port]firewall.Refusal{port: found}, nil
+	}})
+	v.Follow([]Target{{Key: Key{"web", port.AddrPort}}})
+	for _, step := range []struct {
+		except       string
+		client, used bool
+	}{{"10.0.0.0/8", false, false}, {"10.0.0.0/8", true, true}, {"10.0.0.0/8", false, true}, {"10.7.0.0/16", false, false}} {
+		found = firewall.Refusal{Except: step.except, Used: step.client}
+		err := v.checkFirewall(t.Context(), map[firewall.Port]bool{port: true}, v.State())
+		if got := v.State().Refused[port]; err != nil || got.Except != step.except || got.Used != step.used {
+			t.Errorf("%+v: got %+v, %v", step, got, err)
+		}
+	}
+}
+
 func TestWhenTheFirewallIsChecked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeFirewall{refusals: 1}

@@ -28,23 +28,37 @@ const (
 	Firewalld
 )
 
-// Describe names some refused ports, of which there must be at least one, and says how to open the first.
+// Unused returns the refused ports that no client is known to reach. The others are a fault only if another node admits everybody.
+func Unused(refused map[Port]Refusal) map[Port]Refusal {
+	unused := maps.Clone(refused)
+	maps.DeleteFunc(unused, func(_ Port, r Refusal) bool { return r.Used })
+	return unused
+}
+
+// Describe names some refused ports, of which there must be at least one, and says how to open the first. Closed ports come first,
+// and it names only ports that the same networks reach.
 func Describe(refused map[Port]Refusal) string {
 	const mostNamed = 4
 	ports := slices.SortedFunc(maps.Keys(refused), func(a, b Port) int {
-		return cmp.Or(cmp.Compare(a.protocol(), b.protocol()), a.Compare(b.AddrPort))
+		return cmp.Or(cmp.Compare(refused[a].Except, refused[b].Except), cmp.Compare(a.protocol(), b.protocol()), a.Compare(b.AddrPort))
 	})
+	first := refused[ports[0]]
+	ports = slices.DeleteFunc(ports, func(p Port) bool { return refused[p].Except != first.Except })
 	var named []string
 	for _, p := range ports[:min(len(ports), mostNamed)] {
 		named = append(named, p.String())
 	}
-	list, first := strings.Join(named, ", "), refused[ports[0]]
+	list := strings.Join(named, ", ")
 	if len(ports) > mostNamed {
 		list += fmt.Sprintf(" and %d more ports", len(ports)-mostNamed)
 	}
 	remedy := first.Tool.remedy(ports[0])
 	if len(ports) > 1 {
 		remedy += ", and likewise for the other ports"
+	}
+	if !first.Closed() {
+		return fmt.Sprintf("the machine's firewall admits only %s to %s on %s: for other clients, %s",
+			first.Except, list, first.Interfaces, remedy)
 	}
 	return fmt.Sprintf("the machine's firewall blocks clients of %s on %s: %s", list, first.Interfaces, remedy)
 }

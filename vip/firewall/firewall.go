@@ -4,6 +4,7 @@
 // as if from a real interface (inject.go). A temporary nftables table notes whether it passes, and drops it before any socket sees
 // it (witness.go). A firewall may admit only some clients on purpose. So a port counts as refused only if it is also closed to the
 // sources that the rules name (rules.go, legacy.go), and no real client gets through meanwhile. In doubt, a port is not refused.
+// A rule that admits a network to the whole machine may or may not mean clients, so the result names such networks.
 package firewall
 
 import (
@@ -31,7 +32,14 @@ type Port struct {
 type Refusal struct {
 	Interfaces string // on which it does, separated by commas
 	Tool       Tool
+	// Except names the networks that reach the port, because they may reach the whole machine. It is empty if the port is closed.
+	Except string
+	// Used means that a real client has got through, so the networks in Except may be all that the port is meant for.
+	Used bool
 }
+
+// Closed reports whether no client reaches the port.
+func (r Refusal) Closed() bool { return r.Except == "" }
 
 // Question says which ports to check.
 type Question struct {
@@ -45,7 +53,7 @@ const (
 	// A refused port gets this many probes, with this time after each for a rate limit to refill, and for real clients to pass.
 	attempts = 3
 	pause    = 350 * time.Millisecond
-	// mostProbes limits the probes from the sources that the rules name. If more are needed, no port counts as refused.
+	// mostProbes limits the pairs of probes from the sources that the rules name. If more are needed, no port counts as refused.
 	mostProbes = 50_000
 	// discard is the port of control probes (RFC 863).
 	discard = 9
@@ -53,6 +61,9 @@ const (
 
 // Strangers have addresses for benchmarks (RFC 2544, RFC 5180), which no real client has.
 var strangers4, strangers6 = netip.MustParsePrefix("198.18.0.0/15"), netip.MustParsePrefix("2001:2::/48")
+
+// Block lists often have the strangers' addresses, since these are reserved. Those of AS112 (RFC 7534) are public, and no clients either.
+var public4, public6 = netip.MustParsePrefix("192.175.48.0/24"), netip.MustParsePrefix("2620:4f:8000::/48")
 
 // Check returns the refused ports. It takes a second if a port seems to be refused.
 // It acts in the network namespace of the calling thread.
@@ -67,7 +78,10 @@ func Check(ctx context.Context, q Question) (map[Port]Refusal, error) {
 		return nil, fmt.Errorf("load the eBPF program that sends probes: %w", err)
 	}
 	defer in.close()
-	c := check{Question: q, witness: w, injector: in, doubted: maps.Clone(q.Ports), routed: map[route]bool{}}
+	c := check{
+		Question: q, witness: w, injector: in,
+		doubted: maps.Clone(q.Ports), except: map[Port][]network{}, routed: map[route]bool{},
+	}
 	return c.run(ctx)
 }
 
@@ -76,7 +90,9 @@ type check struct {
 	Question
 	witness  *witness
 	injector *injector
-	doubted  map[Port][]link.Interface // the ports that nothing has passed yet
+	doubted  map[Port][]link.Interface // the ports that are not known to be open
+	except   map[Port][]network        // the networks that pass a port, and may reach the whole machine
+	used     map[Port]bool             // the ports that real clients have passed
 	routed   map[route]bool
 	sent     []probe // A probe's index is its ID.
 }
@@ -89,9 +105,11 @@ type route struct {
 type probe struct {
 	port Port
 	// A control probe goes from the same source to an unused port of the node's own address. Its ID follows that of its probe.
-	control bool
-	// trusted means that the firewall may admit the source to the whole machine without meaning clients.
-	trusted bool
+	control, hasControl bool
+	// general is the network of the source, if a rule names it, but none does so for this port.
+	general network
+	// internal means that the source is another node or a neighbor, which firewalls admit without meaning clients.
+	internal bool
 }
 
 func (c *check) run(ctx context.Context) (map[Port]Refusal, error) {
@@ -105,7 +123,7 @@ func (c *check) run(ctx context.Context) (map[Port]Refusal, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the firewall's rules: %w", err)
 	}
-	maps.DeleteFunc(c.doubted, func(p Port, _ []link.Interface) bool { return rules.obscure(p) })
+	maps.DeleteFunc(c.doubted, func(p Port, _ []link.Interface) bool { return covers(rules.unclear, p) })
 	if len(c.doubted) == 0 || len(c.doubted)*len(rules.sources) > mostProbes {
 		return nil, nil
 	}
@@ -132,13 +150,13 @@ func (c *check) run(ctx context.Context) (map[Port]Refusal, error) {
 	refused := map[Port]Refusal{}
 	for p, entrances := range c.doubted {
 		if stopped[p] {
-			refused[p] = Refusal{Interfaces: names(entrances), Tool: rules.tool}
+			refused[p] = Refusal{Interfaces: names(entrances), Tool: rules.tool, Except: nameNetworks(c.except[p]), Used: c.used[p]}
 		}
 	}
 	return refused, nil
 }
 
-// judge removes the ports that a probe or a client has passed from c.doubted. It returns those at which netfilter has stopped a
+// judge removes the ports that prove to be open from c.doubted. It returns those at which netfilter has stopped a
 // probe. A probe can also be lost for other reasons, such as rp_filter, but then its control probe is lost too.
 func (c *check) judge() (stopped map[Port]bool, err error) {
 	seen, err := c.witness.read()
@@ -146,26 +164,40 @@ func (c *check) judge() (stopped map[Port]bool, err error) {
 		return nil, fmt.Errorf("read the results of the probes: %w", err)
 	}
 	stopped = map[Port]bool{}
+	clear(c.except)
 	for i, p := range c.sent {
 		switch id := uint32(i); {
 		case p.control:
 			stopped[p.port] = stopped[p.port] || seen.arrived[id]
-		case seen.passed[id] && !(p.trusted && seen.passed[id+1]):
+		case !seen.passed[id]:
+			stopped[p.port] = stopped[p.port] || seen.arrived[id]
+		case p.general == network{} || p.hasControl && !seen.passed[id+1]:
 			delete(c.doubted, p.port)
-		case seen.arrived[id]:
-			stopped[p.port] = true
+		case !p.internal:
+			c.except[p.port] = append(c.except[p.port], p.general)
 		}
 	}
-	maps.DeleteFunc(c.doubted, func(p Port, _ []link.Interface) bool { return seen.clients[p] })
+	// A client from such a network, as a monitor may be, does not show that the port is open to others.
+	c.used = seen.clients
+	maps.DeleteFunc(c.doubted, func(p Port, _ []link.Interface) bool { return c.used[p] && len(c.except[p]) == 0 })
 	return stopped, nil
 }
 
-// sendAsStrangers probes from new addresses each time, since firewalls limit the rate of each source.
-func (c *check) sendAsStrangers(control bool) error {
+// sendAsStrangers probes from new addresses each time, since firewalls limit the rate of each source. A thorough round has
+// control probes, and public addresses too.
+func (c *check) sendAsStrangers(thorough bool) error {
 	for p, entrances := range c.doubted {
+		public := public6
+		if p.Addr().Is4() {
+			public = public4
+		}
 		for _, on := range entrances {
-			for _, network := range c.strangers(on, p.Addr().Is4()) {
-				if err := c.send(probe{port: p}, on, randomIn(network), control); err != nil {
+			networks := c.strangers(on, p.Addr().Is4())
+			if thorough {
+				networks = append(networks, public)
+			}
+			for _, from := range networks {
+				if err := c.send(probe{port: p, hasControl: thorough}, on, randomIn(from)); err != nil {
 					return err
 				}
 			}
@@ -196,16 +228,20 @@ func (c *check) strangers(on link.Interface, ipv4 bool) []netip.Prefix {
 
 // sendAs probes from the sources that the rules name. Firewalls commonly open all ports to the other nodes, or to the node's subnet.
 // That says nothing about clients, unless the VIP is in that subnet too.
-func (c *check) sendAs(sources map[netip.Addr]bool) error {
+func (c *check) sendAs(sources map[network][]span) error {
 	for p, entrances := range c.doubted {
 		for _, on := range entrances {
-			for source, forPorts := range sources {
-				if source.Is4() != p.Addr().Is4() {
+			for source, ports := range sources {
+				if source.first.Is4() != p.Addr().Is4() {
 					continue
 				}
-				inSubnet := func(subnet netip.Prefix) bool { return subnet.Contains(source) && !subnet.Contains(p.Addr()) }
-				trusted := !forPorts && (c.IsNode(source) || slices.ContainsFunc(on.Addresses, inSubnet))
-				if err := c.send(probe{port: p, trusted: trusted}, on, source, trusted); err != nil {
+				one := probe{port: p}
+				if !covers(ports, p) {
+					inSubnet := func(subnet netip.Prefix) bool { return subnet.Contains(source.first) && !subnet.Contains(p.Addr()) }
+					one.general, one.hasControl = source, true
+					one.internal = c.IsNode(source.first) || slices.ContainsFunc(on.Addresses, inSubnet)
+				}
+				if err := c.send(one, on, source.first); err != nil {
 					return err
 				}
 			}
@@ -214,7 +250,8 @@ func (c *check) sendAs(sources map[netip.Addr]bool) error {
 	return nil
 }
 
-func (c *check) send(p probe, on link.Interface, from netip.Addr, control bool) error {
+// send sends a probe, and its control probe if it asks for one and the interface has an address for that.
+func (c *check) send(p probe, on link.Interface, from netip.Addr) error {
 	one := func(p probe, to Port) error {
 		c.sent = append(c.sent, p)
 		if err := c.injector.receive(on, frame(on.MAC, from, to, c.witness.magic, uint32(len(c.sent)-1))); err != nil {
@@ -223,18 +260,16 @@ func (c *check) send(p probe, on link.Interface, from netip.Addr, control bool) 
 		return nil
 	}
 	own := slices.IndexFunc(on.Addresses, func(a netip.Prefix) bool { return a.Addr().Is4() == from.Is4() && a.Addr().IsGlobalUnicast() })
-	if !control || own < 0 {
-		return one(probe{port: p.port}, p.port)
-	}
-	if err := one(p, p.port); err != nil {
+	p.hasControl = p.hasControl && own >= 0
+	if err := one(p, p.port); err != nil || !p.hasControl {
 		return err
 	}
 	return one(probe{port: p.port, control: true}, Port{netip.AddrPortFrom(on.Addresses[own].Addr(), discard), p.port.UDP})
 }
 
-func randomIn(network netip.Prefix) netip.Addr {
-	b := network.Masked().Addr().AsSlice()
-	for bit := network.Bits(); bit < 8*len(b); bit++ {
+func randomIn(prefix netip.Prefix) netip.Addr {
+	b := prefix.Masked().Addr().AsSlice()
+	for bit := prefix.Bits(); bit < 8*len(b); bit++ {
 		b[bit/8] |= byte(rand.N(2)) << (7 - bit%8)
 	}
 	a, _ := netip.AddrFromSlice(b)

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/pharos-lb/pharos/vip/link"
@@ -73,7 +74,7 @@ func start(t *testing.T, command ...string) {
 	t.Cleanup(func() { _ = cmd.Wait() })
 }
 
-// expect checks which ports are refused, and returns the tool.
+// expect checks which ports are refused, each with the networks that reach it, and returns the tool.
 func expect(t *testing.T, want string) (tool Tool) {
 	t.Helper()
 	all, err := link.List()
@@ -92,6 +93,12 @@ func expect(t *testing.T, want string) (tool Tool) {
 	var got []string
 	for _, name := range slices.Sorted(maps.Keys(ports)) {
 		if r, ok := refused[ports[name]]; ok {
+			if !r.Closed() {
+				name += "(" + r.Except + ")"
+			}
+			if r.Used {
+				name += "used"
+			}
 			got, tool = append(got, name), r.Tool
 		}
 	}
@@ -103,6 +110,17 @@ func expect(t *testing.T, want string) (tool Tool) {
 
 func nft(hook, rules string) string {
 	return fmt.Sprintf("nft -f - <<END\ntable inet fw { chain c { type filter hook %s priority 0; %s; }; }\nEND\n", hook, rules)
+}
+
+// listStrangers makes the ipset "listed". Like many block lists, it has the reserved addresses from which probes come.
+func listStrangers(t *testing.T) {
+	t.Helper()
+	if err := netlink.IpsetCreate("listed", "hash:net", netlink.IpsetCreateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	if err := netlink.IpsetAdd("listed", &netlink.IPSetEntry{IP: strangers4.Addr().AsSlice(), CIDR: uint8(strangers4.Bits())}); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func TestRules(t *testing.T) {
@@ -118,8 +136,23 @@ func TestRules(t *testing.T) {
 		"before routing":    {nft("prerouting", "tcp dport 80 drop"), "80 80v6"},
 		"another interface": {input(`iifname "eth1" drop`), ""},
 		"an office":         {input("ip saddr 203.0.113.0/24 tcp dport 80 accept; tcp dport { 80, 443 } drop"), "443 80v6"},
-		"all but an office": {input("ip6 saddr != 2001:db8:7::/52 drop"), ""},
-		"a CDN":             {input("ip saddr { 192.0.2.0/25, 203.0.113.8/29 } accept; meta nfproto ipv4 drop"), ""},
+		"all but an office": {input("ip6 saddr != 2001:db8:7::/52 drop"), "80v6(2001:db8:7::/52) udpv6(2001:db8:7::/52)"},
+		"a CDN":             {input("ip saddr { 192.0.2.0/25, 203.0.113.8/29 } tcp dport 80 accept; tcp dport 80 drop"), "80v6"},
+		"a management network": {
+			input("ip saddr 192.168.77.0/24 tcp dport 22 accept; ip saddr 192.168.77.0/24 accept; tcp dport 80 drop"),
+			"80(192.168.77.0/24) 80v6",
+		},
+		"a set of them": {
+			input("ip saddr { 10.0.0.2, 192.0.2.0/25, 203.0.113.3-203.0.113.9 } accept; tcp dport 80 drop"),
+			"80(192.0.2.0/25, 203.0.113.3-203.0.113.9) 80v6",
+		},
+		"a large set": {
+			input("ip saddr { 192.0.2.1, 192.0.2.3, 192.0.2.5, 192.0.2.7, 192.0.2.9 } accept; tcp dport 80 drop"),
+			"80(192.0.2.1, 192.0.2.3, 192.0.2.5 and others) 80v6",
+		},
+		"a network for the VIP": {input("ip saddr 192.0.2.0/25 ip daddr " + vip4 + " accept; meta nfproto ipv4 drop"), ""},
+		"a blocked MAC address": {input("ether saddr 2:0:0:0:0:7 drop; tcp dport 80 drop"), "80 80v6"},
+		"only one MAC address":  {input("ether saddr != 2:0:0:0:0:7 drop"), ""},
 		"pairs": {
 			input("ip saddr . tcp dport { 192.0.2.1 . 22, 192.0.2.2 . 443 } accept; tcp dport 1-999 drop"),
 			"80 80v6",
@@ -127,7 +160,7 @@ func TestRules(t *testing.T) {
 		"an office for SSH":      {input("ip saddr 203.0.113.0/24 tcp dport 22 accept; drop"), everything},
 		"the nodes are trusted":  {input("ip saddr { 10.0.0.2, 10.0.0.64/26 } accept; drop"), everything},
 		"the subnet are clients": {input("ip saddr 10.0.0.0/24 tcp dport 80 accept; ip daddr " + vip4 + " drop"), "443 udp"},
-		"reserved addresses":     {input("ip saddr { 198.18.0.0/15, 240.0.0.0/4 } drop"), ""},
+		"reserved addresses":     {input("ip saddr { 198.18.0.0/15, 240.0.0.0/4 } drop; tcp dport 80 drop"), "80 80v6"},
 		"a limit is used up":     {input("tcp dport 80 limit rate 1/hour burst 1 packets accept; tcp dport { 80, 443 } drop"), "443"},
 		"a limit for the log":    {input("tcp dport 80 limit rate 1/hour log; tcp dport 80 drop"), "80 80v6"},
 		"rp_filter":              {strict + input("tcp dport 443 drop"), "443"},
@@ -138,13 +171,29 @@ func TestRules(t *testing.T) {
 			rows[tool+" "+name] = struct{ script, refused string }{script, refused}
 		}
 		add("policy", "v4 -P INPUT DROP; v4 -A INPUT -p tcp --dport 443 -j ACCEPT", "80 udp")
-		add("office", "v4 -A INPUT ! -s 192.0.2.0/28 -j REJECT; v6 -A INPUT -s 2001:db8:7::/64 -p udp -j ACCEPT; v6 -P INPUT DROP", "80v6")
+		add("office", "v4 -A INPUT -p udp ! -s 192.0.2.0/28 -j REJECT; v6 -A INPUT -s 2001:db8:7::/64 -j ACCEPT; v6 -P INPUT DROP",
+			"80v6(2001:db8:7::/64) udp(192.0.2.0/28) udpv6(2001:db8:7::/64)")
+		const office, block80 = "v4 -A INPUT -s 192.0.2.0/28 ", "; v4 -A INPUT -p tcp --dport 80 -j DROP"
+		add("multiport", office+"-j ACCEPT; "+office+"-p tcp -m multiport --dports 22,70:90 -j ACCEPT; v4 -P INPUT DROP",
+			"443(192.0.2.0/28) udp(192.0.2.0/28)")
+		const listed = "-m set --match-set listed src "
+		add("ipset of fail2ban", "v4 -A INPUT -p tcp -m multiport --dports 22,80 "+listed+"-j REJECT"+block80, "80")
+		add("ipset of CrowdSec", "v4 -N ban; v4 -A ban -j LOG; v4 -A ban -j DROP; v4 -A INPUT "+listed+"-j ban"+block80, "80")
+		add("ipset of Docker", "v4 -N docker; v4 -A docker "+listed+"-j ACCEPT; v4 -A FORWARD -j docker"+block80, "80")
+		add("ipset of clients", "v4 -N in; v4 -A in -j ACCEPT; v4 -A INPUT "+listed+"-j in"+block80, "")
+		add("ipset negated", "v4 -A INPUT -m set ! --match-set listed src -j DROP", "")
+		add("blocked range", "v4 -A INPUT -m iprange --src-range 192.0.2.1-192.0.2.9 -j DROP"+block80, "80")
+		add("negated range", "v4 -A INPUT -m iprange ! --src-range 192.0.2.1-192.0.2.9 -j DROP", "")
+		add("negated MAC address", "v4 -A INPUT -m mac ! --mac-source 02:00:00:00:00:07 -j DROP", "")
 		add("limit", "v4 -P INPUT DROP; v4 -A INPUT -p tcp --dport 80 -m limit --limit 1/hour --limit-burst 1 -j ACCEPT", "443 udp")
 		add("range", "v4 -P INPUT DROP; v4 -A INPUT -m iprange --src-range 192.0.2.1-192.0.2.9 -j ACCEPT", "")
 	}
 	for name, row := range rows {
 		t.Run(name, func(t *testing.T) {
 			enterMachine(t)
+			if strings.Contains(name, "ipset") {
+				listStrangers(t)
+			}
 			changes, err := Follow()
 			if err != nil {
 				t.Fatal(err)
@@ -223,6 +272,9 @@ func TestARealClientProvesThatAPortIsOpen(t *testing.T) {
 		t.Fatalf("wait for the first client: %v", err)
 	}
 	expect(t, "")
+	sh(t, "nft flush ruleset\n"+nft("input", "ip saddr 10.0.0.254 accept; meta nfproto ipv4 udp dport 443 drop")+
+		"nft insert rule inet fw c ip saddr 192.0.2.0/24 accept")
+	expect(t, "udp(192.0.2.0/24)used")
 }
 
 func sendUntilDone(ctx context.Context) {

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/netip"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"unsafe"
 
@@ -21,11 +21,12 @@ type legacyFamily struct {
 	domain, level int
 	// These are the length of the source address, with which an entry starts, and offsets in an entry.
 	addressSize, invertedAt, targetAt, matchesAt int
+	gotoFlag                                     byte // in the byte before invertedAt
 }
 
 var legacyFamilies = []legacyFamily{
-	{"ip_tables_names", "iptable_", unix.AF_INET, unix.SOL_IP, 4, 83, 88, 112},
-	{"ip6_tables_names", "ip6table_", unix.AF_INET6, unix.SOL_IPV6, 16, 132, 140, 168},
+	{"ip_tables_names", "iptable_", unix.AF_INET, unix.SOL_IP, 4, 83, 88, 112, 0x02},
+	{"ip6_tables_names", "ip6table_", unix.AF_INET6, unix.SOL_IPV6, 16, 132, 140, 168, 0x04},
 }
 
 // legacyTable is a table of iptables-legacy, with its size in bytes.
@@ -33,6 +34,7 @@ type legacyTable struct {
 	family *legacyFamily
 	name   string
 	size   uint32
+	hooks  map[int]int // the hooks, by the offsets at which their chains start
 }
 
 // These are socket options, the length of a table's name, and the sizes of struct ipt_getinfo and ipt_get_entries.
@@ -53,11 +55,23 @@ func legacyTables() (all []legacyTable) {
 				continue
 			}
 			if info := make([]byte, infoSize); f.get(getInfo, name, info) == nil {
-				all = append(all, legacyTable{f, name, binary.NativeEndian.Uint32(info[infoSize-4:])})
+				all = append(all, f.table(name, info))
 			}
 		}
 	}
 	return all
+}
+
+// table decodes a struct ipt_getinfo.
+func (f *legacyFamily) table(name string, info []byte) legacyTable {
+	word := func(at int) uint32 { return binary.NativeEndian.Uint32(info[at:]) }
+	t := legacyTable{f, name, word(infoSize - 4), map[int]int{}}
+	for hook := range unix.NF_INET_NUMHOOKS {
+		if word(nameSize)&(1<<hook) != 0 {
+			t.hooks[int(word(nameSize+4+4*hook))] = hook
+		}
+	}
+	return t
 }
 
 // get reads a socket option into b, whose first field is the name of the table.
@@ -93,32 +107,60 @@ func (t legacyTable) entries() (all [][]byte, err error) {
 	return all, nil
 }
 
+// readLegacy names each chain by the offset of its first rule, as jumps do.
 func (r *rules) readLegacy(t legacyTable) error {
 	// A match or a target starts with its size and name. The standard target has no name, and its data is the verdict.
-	const dataAt, invertedSource, dropVerdict = 32, 0x08, -1
+	const dataAt, invertedSource = 32, 0x08
 	entries, err := t.entries()
+	f, read := t.family, table{chains: map[string][]rule{}}
+	chain, next := "", 0
 	for _, entry := range entries {
-		one := rule{inverts: entry[t.family.invertedAt]&invertedSource != 0}
-		source, _ := netip.AddrFromSlice(entry[:t.family.addressSize])
-		one.addSource(source, 1)
-		for rest := entry[t.family.matchesAt:]; len(rest) > 0; rest = rest[binary.NativeEndian.Uint16(rest):] {
+		if hook, starts := t.hooks[next]; starts {
+			chain = strconv.Itoa(next)
+			if hook == unix.NF_INET_PRE_ROUTING || hook == unix.NF_INET_LOCAL_IN {
+				read.hooked = append(read.hooked, chain)
+			}
+		}
+		next += len(entry)
+		source, mask := entry[:f.addressSize], entry[2*f.addressSize:3*f.addressSize]
+		one := rule{inverts: entry[f.invertedAt]&invertedSource != 0, sources: []network{networkOf(len(source), source, source, mask)}}
+		for rest := entry[f.matchesAt:]; len(rest) > 0; rest = rest[binary.NativeEndian.Uint16(rest):] {
 			switch name, data := unix.ByteSliceToString(rest[2:dataAt-1]), rest[dataAt:]; name {
 			case "":
-				one.decides, one.denies = true, int32(binary.NativeEndian.Uint32(data)) == dropVerdict
+				one.setLegacyVerdict(int(int32(binary.NativeEndian.Uint32(data))), next, entry[f.invertedAt-1]&f.gotoFlag != 0)
 			case "tcp", "udp":
 				one.addPorts(span{binary.NativeEndian.Uint16(data[4:]), binary.NativeEndian.Uint16(data[6:])})
 			case "ERROR": // the start of a chain
+				chain = strconv.Itoa(next)
 				if bytes.HasPrefix(data, []byte("ufw")) {
 					r.tool = UFW
 				}
 			default:
-				r.extension(&one, name)
+				r.extension(&one, name, data)
 			}
 		}
-		if one.denies {
+		if one.verdict == denies {
 			r.tool = max(r.tool, Iptables)
 		}
-		r.add(one)
+		read.chains[chain] = append(read.chains[chain], one)
 	}
+	r.addTable(read)
 	return err
+}
+
+// setLegacyVerdict decodes a standard target, which is negative, or the offset at which to continue. next is that of the next rule.
+func (one *rule) setLegacyVerdict(value, next int, isGoto bool) {
+	const dropValue, returnValue = -1, -5
+	switch {
+	case value == dropValue:
+		one.verdict = denies
+	case value == returnValue:
+		one.verdict = returns
+	case value < 0:
+		one.verdict = admits
+	case isGoto:
+		one.verdict, one.target = admits, strconv.Itoa(value)
+	case value != next:
+		one.verdict, one.target = jumps, strconv.Itoa(value)
+	}
 }

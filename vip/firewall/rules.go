@@ -2,24 +2,17 @@ package firewall
 
 import (
 	"encoding/binary"
-	"fmt"
+	"maps"
 	"math"
-	"net/netip"
 	"slices"
-	"strings"
-
-	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
-	"github.com/google/nftables/xt"
-	"golang.org/x/sys/unix"
 )
 
 // rules has what the firewall's rules say about the clients that they may admit. The rules are not evaluated: the probes do that.
 type rules struct {
 	tool    Tool
-	sources map[netip.Addr]bool // an address of each network that may be admitted; true: for certain ports
-	unclear []span              // the ports about which a stranger's probe says nothing
-	tracks  bool                // a rule uses connection tracking
+	sources map[network][]span // the networks that may be admitted, each with the ports that the same rules name
+	unclear []span             // the ports about which a stranger's probe says nothing
+	tracks  bool               // a rule uses connection tracking
 }
 
 // span is a range of ports.
@@ -27,177 +20,141 @@ type span struct{ first, last uint16 }
 
 var allPorts = span{0, math.MaxUint16}
 
+func covers(spans []span, p Port) bool {
+	return slices.ContainsFunc(spans, func(s span) bool { return s.first <= p.Port() && p.Port() <= s.last })
+}
+
 // rule is what matters of one rule.
 type rule struct {
 	ports   []span
-	sources []netip.Addr // only the first ones of a set
-	bogons  bool         // it names the strangers' network, as lists of reserved addresses do
-	inverts bool         // it matches the other sources
-	decides bool         // it does more than to log or count
-	denies  bool
-	limits  bool // its rate or number of connections may be used up at the moment
-	opaque  bool // it admits clients by something that a probe cannot imitate
+	sources []network // only the first ones of a set
+	inverts bool      // it matches the other sources
+	verdict verdict
+	target  string // the chain to which it jumps or goes
+	limits  bool   // its rate or number of connections may be used up at the moment
+	opaque  bool   // it selects clients by something that a probe cannot imitate
 }
 
-func (r *rules) obscure(p Port) bool {
-	return slices.ContainsFunc(r.unclear, func(s span) bool { return s.first <= p.Port() && p.Port() <= s.last })
+// verdict is what a rule does with a packet.
+type verdict int
+
+const (
+	continues verdict = iota // it only logs or counts
+	denies
+	returns
+	jumps
+	admits   // it may do so, as a goto or a queue may
+	branches // it has a verdict map, which may lead to any chain
+)
+
+// table has the rules of the chains of a table, without those at the hooks that clients do not pass.
+type table struct {
+	chains map[string][]rule
+	hooked []string
+}
+
+// reach returns the rules of some chains, and of all chains that these lead to.
+func (t table) reach(from ...string) (all []rule) {
+	seen := map[string]bool{}
+	for from = slices.Clone(from); len(from) > 0; from = from[1:] {
+		if seen[from[0]] {
+			continue
+		}
+		seen[from[0]] = true
+		for _, one := range t.chains[from[0]] {
+			all = append(all, one)
+			if one.target != "" {
+				from = append(from, one.target)
+			}
+		}
+	}
+	return all
+}
+
+// addTable adds the rules that the packets of clients can meet, and so not those that Docker has for forwarding.
+func (r *rules) addTable(t table) {
+	all := t.reach(t.hooked...)
+	if slices.ContainsFunc(all, func(one rule) bool { return one.verdict == branches }) {
+		all = t.reach(slices.Collect(maps.Keys(t.chains))...)
+	}
+	mayAdmit := map[string]bool{}
+	for _, one := range all {
+		if one.verdict == jumps {
+			if _, known := mayAdmit[one.target]; !known {
+				mayAdmit[one.target] = slices.ContainsFunc(t.reach(one.target), func(in rule) bool { return in.verdict >= admits })
+			}
+			if !mayAdmit[one.target] { // such as a chain that logs and drops
+				one.verdict = denies
+			}
+		}
+		r.add(one)
+	}
 }
 
 func (r *rules) add(one rule) {
-	switch opaque := one.opaque || one.bogons; {
-	case !one.decides:
+	// A rule that denies what it matches admits nobody. One that denies everything else is an allow list.
+	favors := one.verdict != denies || one.inverts
+	switch opaque := one.opaque && favors; {
+	case one.verdict == continues:
 		return
 	case opaque && len(one.ports) == 0:
 		r.unclear = append(r.unclear, allPorts)
 	case opaque || one.limits: // A limit for all ports, as against SYN floods, is so high that real clients pass during a check.
 		r.unclear = append(r.unclear, one.ports...)
 	}
-	for _, a := range one.sources {
-		if a.IsGlobalUnicast() && (!one.denies || one.inverts) {
-			r.sources[a] = r.sources[a] || len(one.ports) > 0
+	for _, n := range one.sources {
+		if favors && n.first.IsGlobalUnicast() {
+			r.sources[n] = append(r.sources[n], one.ports...)
 		}
 	}
 }
 
-func (one *rule) addSource(a netip.Addr, room int) {
-	one.bogons = one.bogons || a == strangers4.Addr() || a == strangers6.Addr()
-	if len(one.sources) < room {
-		one.sources = append(one.sources, a)
+// extension notes a match or a target of iptables, with its data.
+func (r *rules) extension(one *rule, name string, data []byte) {
+	// selects notes a match that is negated if a bit of its flags is set.
+	selects := func(flagsAt int, negated byte) {
+		one.opaque = true
+		one.inverts = one.inverts || len(data) <= flagsAt || data[flagsAt]&negated != 0
 	}
-}
-
-// extension notes a match or a target of iptables.
-func (r *rules) extension(one *rule, name string) {
 	switch name {
 	case "conntrack", "state":
 		r.tracks = true
 	case "limit", "hashlimit", "connlimit", "quota":
 		one.limits = true
 	case "multiport":
-		one.ports = append(one.ports, allPorts)
-	case "set", "geoip", "iprange", "mac", "policy":
-		one.opaque = true
+		one.ports = append(one.ports, multiport(data)...)
+	case "set": // struct xt_set_info
+		selects(3, 0x01)
+	case "geoip": // struct xt_geoip_match_info
+		selects(0, 0x04)
+	case "iprange": // struct xt_iprange_mtinfo
+		selects(64, 0x30)
+	case "mac": // struct xt_mac_info
+		selects(8, 0x01)
+	case "policy": // "--pol none" is a negation too.
+		one.opaque, one.inverts = true, true
 	case "SYNPROXY", "NFQUEUE":
-		one.opaque, one.decides = true, true
+		one.opaque, one.verdict = true, admits
 	case "REJECT":
-		one.denies, one.decides = true, true
+		one.verdict = denies
 	}
 }
 
-// filtersInput reports whether a chain of another program is at a hook that the packets of clients pass.
-func filtersInput(c *nftables.Chain) bool {
-	const inetIngress = 5
-	return c.Hooknum != nil && c.Type == nftables.ChainTypeFilter && !strings.HasPrefix(c.Table.Name, ownPrefix) &&
-		(*c.Hooknum == unix.NF_INET_PRE_ROUTING || *c.Hooknum == unix.NF_INET_LOCAL_IN || *c.Hooknum == inetIngress)
-}
-
-// Present reports whether the machine has a firewall for incoming packets.
-func Present() (bool, error) {
-	legacy := &rules{sources: map[netip.Addr]bool{}}
-	for _, t := range legacyTables() {
-		if err := legacy.readLegacy(t); err != nil || legacy.tool >= Iptables { // Some rule or policy denies packets.
-			return err == nil, err
+// multiport returns the destination ports that a struct xt_multiport_v1 may match.
+func multiport(data []byte) (all []span) {
+	const destination, portsAt, rangesAt, negatedAt = 1, 2, 32, 47
+	if len(data) <= negatedAt || data[0] != destination || data[negatedAt] != 0 {
+		return []span{allPorts}
+	}
+	port := func(i int) uint16 { return binary.NativeEndian.Uint16(data[portsAt+2*i:]) }
+	for i := 0; i < min(int(data[1]), negatedAt-rangesAt); i++ {
+		first := port(i)
+		if data[rangesAt+i] != 0 {
+			i++
 		}
+		all = append(all, span{first, port(i)})
 	}
-	chains, err := (&nftables.Conn{}).ListChains()
-	if err != nil {
-		return false, fmt.Errorf("list the chains of nftables: %w", err)
-	}
-	return slices.ContainsFunc(chains, filtersInput), nil
-}
-
-func readRules() (*rules, error) {
-	r := &rules{sources: map[netip.Addr]bool{}}
-	for _, t := range legacyTables() {
-		if err := r.readLegacy(t); err != nil {
-			return nil, err
-		}
-	}
-	conn, err := nftables.New(nftables.AsLasting())
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = conn.CloseLasting() }()
-	chains, err := conn.ListChains()
-	if err != nil {
-		return nil, err
-	}
-	filtering := map[nftables.Table]bool{}
-	for _, c := range chains {
-		filtering[*c.Table] = filtering[*c.Table] || filtersInput(c)
-	}
-	for _, c := range chains {
-		if !filtering[*c.Table] || c.Hooknum != nil && !filtersInput(c) {
-			continue
-		}
-		all, err := conn.GetRules(c.Table, c)
-		if err != nil {
-			return nil, fmt.Errorf("chain %s of table %s: %w", c.Name, c.Table.Name, err)
-		}
-		switch {
-		case c.Table.Name == "firewalld":
-			r.tool = Firewalld
-		case strings.HasPrefix(c.Name, "ufw") && len(all) > 0:
-			r.tool = max(r.tool, UFW)
-		case c.Name == "INPUT" && (len(all) > 0 || c.Policy != nil && *c.Policy == nftables.ChainPolicyDrop):
-			r.tool = max(r.tool, Iptables)
-		}
-		for _, one := range all {
-			if err := r.readRule(conn, c.Table, one.Exprs); err != nil {
-				return nil, fmt.Errorf("chain %s of table %s: %w", c.Name, c.Table.Name, err)
-			}
-		}
-	}
-	return r, nil
-}
-
-// A set of sources needs only a few samples, since its elements are treated alike. That does not hold for a map or a concatenation.
-const fewSamples, manySamples = 4, 1024
-
-func (r *rules) readRule(conn *nftables.Conn, table *nftables.Table, exprs []expr.Any) error {
-	var one rule
-	var loads []*expr.Payload // since the last comparison
-	for _, e := range exprs {
-		switch e := e.(type) {
-		case *expr.Payload:
-			loads = append(loads, e)
-			const macSourceAt = 6
-			one.opaque = one.opaque || e.Base == expr.PayloadBaseLLHeader && e.Offset == macSourceAt
-		case *expr.Cmp:
-			one.compare(loads, e.Register, e.Data, e.Data, e.Op != expr.CmpOpEq, manySamples)
-			loads = nil
-		case *expr.Range:
-			one.compare(loads, e.Register, e.FromData, e.ToData, e.Op != expr.CmpOpEq, manySamples)
-			loads = nil
-		case *expr.Lookup:
-			if err := one.lookUp(conn, table, loads, e); err != nil {
-				return err
-			}
-			loads = nil
-		case *expr.Verdict:
-			one.decides, one.denies = true, e.Kind == expr.VerdictDrop
-		case *expr.Reject:
-			one.decides, one.denies = true, true
-		case *expr.Limit, *expr.Connlimit, *expr.Quota:
-			one.limits = true
-		case *expr.Queue, *expr.SynProxy:
-			one.opaque, one.decides = true, true
-		case *expr.Ct:
-			r.tracks = true
-		case *expr.Target:
-			r.extension(&one, e.Name)
-		case *expr.Match:
-			r.extension(&one, e.Name)
-			switch info := e.Info.(type) {
-			case *xt.Tcp:
-				one.addPorts(span{info.DstPorts[0], info.DstPorts[1]})
-			case *xt.Udp:
-				one.addPorts(span{info.DstPorts[0], info.DstPorts[1]})
-			}
-		}
-	}
-	r.add(one)
-	return nil
+	return all
 }
 
 // addPorts takes the ports of iptables' match tcp or udp, which has all ports if it is only about flags.
@@ -205,60 +162,4 @@ func (one *rule) addPorts(s span) {
 	if s != allPorts {
 		one.ports = append(one.ports, s)
 	}
-}
-
-func (one *rule) lookUp(conn *nftables.Conn, table *nftables.Table, loads []*expr.Payload, e *expr.Lookup) error {
-	one.decides = one.decides || e.IsDestRegSet
-	if len(loads) == 0 {
-		return nil
-	}
-	set, err := conn.GetSetByName(table, e.SetName)
-	if err != nil {
-		return err
-	}
-	elements, err := conn.GetSetElements(set)
-	room := fewSamples
-	if set.IsMap || set.KeyType.Bytes != loads[0].Len {
-		room = manySamples
-	}
-	room += len(one.sources)
-	for _, element := range elements {
-		if !element.IntervalEnd {
-			one.compare(loads, e.SourceRegister, element.Key, element.Key, e.Invert, room)
-		}
-	}
-	return err
-}
-
-// compare notes the source addresses and destination ports among the values with which loaded fields are compared.
-func (one *rule) compare(loads []*expr.Payload, register uint32, from, to []byte, inverted bool, room int) {
-	const portAt, source4At, source6At = 2, 12, 8
-	for _, load := range loads {
-		at := registerOffset(load.DestRegister) - registerOffset(register)
-		if at < 0 || at+int(load.Len) > len(from) {
-			continue
-		}
-		var address []byte // The load of a prefix can be shorter.
-		switch network := load.Base == expr.PayloadBaseNetworkHeader; {
-		case load.Base == expr.PayloadBaseTransportHeader && load.Offset == portAt && load.Len == 2:
-			one.ports = append(one.ports, span{binary.BigEndian.Uint16(from[at:]), binary.BigEndian.Uint16(to[at:])})
-		case network && load.Offset == source4At:
-			address = make([]byte, 4)
-		case network && load.Offset == source6At && load.Len > 1: // One byte is the TTL of IPv4.
-			address = make([]byte, 16)
-		}
-		copy(address, from[at:at+int(load.Len)])
-		if a, ok := netip.AddrFromSlice(address); ok {
-			one.addSource(a, room)
-			one.inverts = one.inverts || inverted
-		}
-	}
-}
-
-// registerOffset returns a register's position in bytes. The same memory has registers of 16 and of 4 bytes.
-func registerOffset(number uint32) int {
-	if number >= unix.NFT_REG32_00 {
-		return 4 * int(number-unix.NFT_REG32_00)
-	}
-	return 16 * (int(number) - unix.NFT_REG_1)
 }
