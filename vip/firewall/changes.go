@@ -68,6 +68,9 @@ func (c *Changes) Take() Change {
 	return change
 }
 
+// hiddenEvery is how often tables of iptables-legacy that cannot be listed count as changed.
+const hiddenEvery = 30 * time.Second
+
 // legacyChanged reads large tables less often.
 func (c *Changes) legacyChanged() bool {
 	start, was := time.Now(), c.legacy
@@ -75,7 +78,11 @@ func (c *Changes) legacyChanged() bool {
 		return false
 	}
 	c.legacy = 0
-	for _, t := range legacyTables() {
+	tables, hidden := legacyTables()
+	if hidden { // Only probes can tell. All nodes probe at the same time, so that they agree about a change that all of them get.
+		c.legacy = uint32(start.UnixNano() / int64(hiddenEvery))
+	}
+	for _, t := range tables {
 		entries, _ := t.entries() // After an error, the table has just changed.
 		for _, entry := range entries {
 			c.legacy = crc32.Update(c.legacy, crc32.IEEETable, entry)

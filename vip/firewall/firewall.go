@@ -65,7 +65,7 @@ var strangers4, strangers6 = netip.MustParsePrefix("198.18.0.0/15"), netip.MustP
 // Block lists often have the strangers' addresses, since these are reserved. Those of AS112 (RFC 7534) are public, and no clients either.
 var public4, public6 = netip.MustParsePrefix("192.175.48.0/24"), netip.MustParsePrefix("2620:4f:8000::/48")
 
-// Check returns the refused ports. It takes a second if a port seems to be refused.
+// Check returns the refused ports. It takes a second or two if a port seems to be refused.
 // It acts in the network namespace of the calling thread.
 func Check(ctx context.Context, q Question) (map[Port]Refusal, error) {
 	w, err := newWitness()
@@ -123,6 +123,15 @@ func (c *check) run(ctx context.Context) (map[Port]Refusal, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the firewall's rules: %w", err)
 	}
+	if rules.hidden { // The node's own filter also drops packets for a moment, which must not create a table.
+		stopped, err := c.repeat(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if err := rules.readHiddenLegacy(stopped); err != nil {
+			return nil, fmt.Errorf("read the firewall's rules: %w", err)
+		}
+	}
 	maps.DeleteFunc(c.doubted, func(p Port, _ []link.Interface) bool { return covers(rules.unclear, p) })
 	if len(c.doubted) == 0 || len(c.doubted)*len(rules.sources) > mostProbes {
 		return nil, nil
@@ -133,7 +142,19 @@ func (c *check) run(ctx context.Context) (map[Port]Refusal, error) {
 	if err := c.sendAs(rules.sources); err != nil {
 		return nil, err
 	}
-	var stopped map[Port]bool
+	stopped, err := c.repeat(ctx)
+	if err != nil {
+		return nil, err
+	}
+	refused := map[Port]Refusal{}
+	for p := range stopped {
+		refused[p] = Refusal{Interfaces: names(c.doubted[p]), Tool: rules.tool, Except: nameNetworks(c.except[p]), Used: c.used[p]}
+	}
+	return refused, nil
+}
+
+// repeat probes as strangers several times, and returns the ports at which netfilter has stopped all of them.
+func (c *check) repeat(ctx context.Context) (stopped map[Port]bool, err error) {
 	for i := 0; i < attempts && len(c.doubted) > 0; i++ {
 		if err := c.sendAsStrangers(true); err != nil {
 			return nil, err
@@ -147,13 +168,8 @@ func (c *check) run(ctx context.Context) (map[Port]Refusal, error) {
 			return nil, err
 		}
 	}
-	refused := map[Port]Refusal{}
-	for p, entrances := range c.doubted {
-		if stopped[p] {
-			refused[p] = Refusal{Interfaces: names(entrances), Tool: rules.tool, Except: nameNetworks(c.except[p]), Used: c.used[p]}
-		}
-	}
-	return refused, nil
+	maps.DeleteFunc(stopped, func(p Port, is bool) bool { return !is || len(c.doubted[p]) == 0 })
+	return stopped, nil
 }
 
 // judge removes the ports that prove to be open from c.doubted. It returns those at which netfilter has stopped a

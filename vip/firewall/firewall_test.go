@@ -218,6 +218,41 @@ func TestRules(t *testing.T) {
 	}
 }
 
+func TestWithoutRootsAccessToFiles(t *testing.T) {
+	const office = " -A INPUT -s 192.0.2.0/28 -p tcp --dport 443 -j ACCEPT; "
+	const elsewhere = "ip netns exec router iptables-legacy -P INPUT ACCEPT; "
+	for name, row := range map[string]struct {
+		script, refused, tables string
+		tool                    Tool
+	}{
+		"legacy":           {"iptables-legacy" + office + "iptables-legacy -P INPUT DROP", "80 udp", "filter\n", Iptables},
+		"legacy elsewhere": {elsewhere + "true", "", "", Nftables},
+		"and nft here":     {elsewhere + "iptables-nft" + office + "iptables-nft -P INPUT DROP", "80 udp", "", Iptables},
+	} {
+		t.Run(name, func(t *testing.T) {
+			enterMachine(t)
+			sh(t, row.script)
+			const nobody = 65534
+			_, _, _ = unix.RawSyscall(unix.SYS_SETGROUPS, 0, 0, 0) // Like the next calls, this concerns only the thread.
+			_ = unix.Setfsgid(nobody)
+			_ = unix.Setfsuid(nobody)
+			if _, hidden := legacyTables(); !hidden {
+				t.Fatal("the tables are not hidden")
+			}
+			if present, err := Present(); !present {
+				t.Errorf("no firewall is present: %v", err)
+			}
+			if tool := expect(t, row.refused); tool != row.tool {
+				t.Errorf("the tool is %v", tool)
+			}
+			_ = unix.Setfsuid(0)
+			if got := sh(t, "cat /proc/net/ip_tables_names /proc/net/ip6_tables_names"); got != row.tables {
+				t.Errorf("the tables of iptables-legacy are %q", got)
+			}
+		})
+	}
+}
+
 func TestProbesLeaveNoTrace(t *testing.T) {
 	enterMachine(t)
 	sh(t, nft("input", "tcp dport 80 reject with tcp reset; meta nfproto ipv6 udp dport 443 reject; tcp dport 443 reject")+

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"unsafe"
@@ -25,8 +24,8 @@ type legacyFamily struct {
 }
 
 var legacyFamilies = []legacyFamily{
-	{"ip_tables_names", "iptable_", unix.AF_INET, unix.SOL_IP, 4, 83, 88, 112, 0x02},
-	{"ip6_tables_names", "ip6table_", unix.AF_INET6, unix.SOL_IPV6, 16, 132, 140, 168, 0x04},
+	{"ip_tables_names", "iptable_filter", unix.AF_INET, unix.SOL_IP, 4, 83, 88, 112, 0x02},
+	{"ip6_tables_names", "ip6table_filter", unix.AF_INET6, unix.SOL_IPV6, 16, 132, 140, 168, 0x04},
 }
 
 // legacyTable is a table of iptables-legacy, with its size in bytes.
@@ -40,26 +39,52 @@ type legacyTable struct {
 // These are socket options, the length of a table's name, and the sizes of struct ipt_getinfo and ipt_get_entries.
 const getInfo, getEntries, nameSize, infoSize, entriesAt = 64, 65, 32, 84, 40
 
-// legacyTables returns the tables that can drop packets. It asks only for those that seem to exist, since asking creates a table.
-func legacyTables() (all []legacyTable) {
+// legacyTables returns the tables that can drop packets. It asks only for those that the kernel lists, since asking creates a table,
+// after which iptables-nft prints warnings. Only root may read the list. hidden means that the machine seems to have tables anyway.
+func legacyTables() (all []legacyTable, hidden bool) {
+	exists := func(path string) bool { _, err := os.Stat(path); return err == nil }
 	for i := range legacyFamilies {
 		f := &legacyFamilies[i]
 		names, err := os.ReadFile("/proc/thread-self/net/" + f.names)
-		for _, name := range []string{"filter", "raw", "mangle"} {
-			exists := slices.Contains(strings.Fields(string(names)), name)
-			if errors.Is(err, fs.ErrPermission) { // Only root may read the names. A table's module is loaded when it is first used.
-				_, missing := os.Stat("/sys/module/" + f.module + name)
-				exists = missing == nil
-			}
-			if !exists {
-				continue
-			}
-			if info := make([]byte, infoSize); f.get(getInfo, name, info) == nil {
-				all = append(all, f.table(name, info))
+		if errors.Is(err, fs.ErrPermission) {
+			// The first use, in any network namespace, creates the lock, and loads the module unless that is built in.
+			hidden = hidden || exists("/run/xtables.lock") || exists("/sys/module/"+f.module)
+		}
+		for name := range strings.FieldsSeq(string(names)) {
+			if name == "filter" || name == "raw" || name == "mangle" {
+				all = append(all, f.find(name)...)
 			}
 		}
 	}
-	return all
+	return all, hidden
+}
+
+// find returns a table, or none. The kernel creates it if it can.
+func (f *legacyFamily) find(name string) []legacyTable {
+	info := make([]byte, infoSize)
+	if f.get(getInfo, name, info) != nil {
+		return nil
+	}
+	return []legacyTable{f.table(name, info)}
+}
+
+// readHiddenLegacy reads the filter tables that must exist, since they have stopped probes that nftables cannot have stopped.
+func (r *rules) readHiddenLegacy(stopped map[Port]bool) error {
+	r.tool = max(r.tool, Iptables)
+	found := map[int]bool{} // by the size of addresses
+	for p := range stopped {
+		found[p.Addr().BitLen()/8] = true
+	}
+	for i := range legacyFamilies {
+		if f := &legacyFamilies[i]; found[f.addressSize] {
+			for _, t := range f.find("filter") {
+				if err := r.readLegacy(t); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // table decodes a struct ipt_getinfo.

@@ -20,10 +20,14 @@ func filtersInput(c *nftables.Chain) bool {
 		(*c.Hooknum == unix.NF_INET_PRE_ROUTING || *c.Hooknum == unix.NF_INET_LOCAL_IN || *c.Hooknum == inetIngress)
 }
 
-// Present reports whether the machine has a firewall for incoming packets.
+// Present reports whether the machine may have a firewall for incoming packets.
 func Present() (bool, error) {
 	legacy := &rules{sources: map[network][]span{}}
-	for _, t := range legacyTables() {
+	tables, hidden := legacyTables()
+	if hidden {
+		return true, nil
+	}
+	for _, t := range tables {
 		if err := legacy.readLegacy(t); err != nil || legacy.tool >= Iptables { // Some rule or policy denies packets.
 			return err == nil, err
 		}
@@ -37,7 +41,8 @@ func Present() (bool, error) {
 
 func readRules() (*rules, error) {
 	r := &rules{sources: map[network][]span{}}
-	for _, t := range legacyTables() {
+	legacy, hidden := legacyTables()
+	for _, t := range legacy {
 		if err := r.readLegacy(t); err != nil {
 			return nil, err
 		}
@@ -78,6 +83,7 @@ func readRules() (*rules, error) {
 		}
 		if c.Hooknum != nil {
 			t.hooked = append(t.hooked, c.Name)
+			r.stops = r.stops || c.Policy != nil && *c.Policy == nftables.ChainPolicyDrop
 		}
 		for _, raw := range all {
 			one, err := r.readRule(conn, c.Table, raw.Exprs)
@@ -91,6 +97,7 @@ func readRules() (*rules, error) {
 	for _, t := range tables {
 		r.addTable(t)
 	}
+	r.hidden = hidden && !r.stops
 	return r, nil
 }
 

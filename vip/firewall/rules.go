@@ -13,6 +13,8 @@ type rules struct {
 	sources map[network][]span // the networks that may be admitted, each with the ports that the same rules name
 	unclear []span             // the ports about which a stranger's probe says nothing
 	tracks  bool               // a rule uses connection tracking
+	stops   bool               // a rule or a policy may stop packets
+	hidden  bool               // only tables of iptables-legacy that cannot be listed can have stopped a probe
 }
 
 // span is a range of ports.
@@ -79,6 +81,7 @@ func (r *rules) addTable(t table) {
 	}
 	mayAdmit := map[string]bool{}
 	for _, one := range all {
+		r.stops = r.stops || one.verdict == denies || one.verdict == branches || one.verdict == admits && one.opaque
 		if one.verdict == jumps {
 			if _, known := mayAdmit[one.target]; !known {
 				mayAdmit[one.target] = slices.ContainsFunc(t.reach(one.target), func(in rule) bool { return in.verdict >= admits })
