@@ -3,7 +3,6 @@ package announce
 import (
 	"fmt"
 	"iter"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -134,27 +133,31 @@ func (s *snapshot) seeFirewall(o *Observation, v config.VIP, a netip.Addr) {
 	if len(s.Probes.Refused)+len(s.Probes.Unchecked) == 0 {
 		return
 	}
-	refused := map[firewall.Port]firewall.Refusal{}
+	closed, restricted := map[firewall.Port]firewall.Refusal{}, map[firewall.Port]firewall.Refusal{}
 	for _, l := range s.listeners[v.Name] {
 		port := portOf(l, a)
 		for _, p := range []firewall.Port{port, {AddrPort: port.AddrPort, UDP: true}} {
-			if why, is := s.Probes.Refused[p]; is {
-				refused[p] = why
+			switch why, is := s.Probes.Refused[p]; {
+			case is && why.Closed():
+				closed[p] = why
+			case is:
+				restricted[p] = why
 			}
 		}
 	}
-	if unused := firewall.Unused(refused); len(unused) > 0 {
-		o.Refused = []string{firewall.Describe(unused)}
-	}
-	maps.DeleteFunc(refused, func(_ firewall.Port, why firewall.Refusal) bool { return !why.Used })
-	if len(refused) > 0 {
-		o.Restricted = []string{firewall.Describe(refused)}
-	}
+	o.Refused, o.Restricted, o.Unused = describePorts(closed), describePorts(restricted), describePorts(firewall.Unused(restricted))
 	inherited := !s.ProbeFrom.IsZero() && slices.Contains(s.Inherited, v.Name)
 	for p := range s.countedPorts(v.Name, []netip.Addr{a}) {
 		o.Blocked = o.Blocked || s.isRefused(anybody, p)
 		o.FirewallPending = o.FirewallPending || s.Probes.Unchecked[p] && !inherited
 	}
+}
+
+func describePorts(refused map[firewall.Port]firewall.Refusal) []string {
+	if len(refused) == 0 {
+		return nil
+	}
+	return []string{firewall.Describe(refused)}
 }
 
 // firewallHealth returns what the firewalls of this node and its peers leave of the site at an address.

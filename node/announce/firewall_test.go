@@ -99,7 +99,11 @@ func TestWhoWithdrawsForAFirewall(t *testing.T) {
 				run("")
 				g := run(c.here)
 				reasons := Codes(slices.Concat(g.Reasons, g.Overruled))
-				if g.Well() == c.withdraws || g.Open == c.withdraws || !slices.Equal(reasons, []ReasonCode{ReasonFirewall}) {
+				want := ReasonFirewall
+				if c.here == "80few" && !c.withdraws {
+					want = ReasonRestricted
+				}
+				if g.Well() == c.withdraws || g.Open == c.withdraws || !slices.Equal(reasons, []ReasonCode{want}) {
 					t.Errorf("got %+v, want a withdrawal: %v", g, c.withdraws)
 				}
 				if mode == config.ModeBGP && !here.IsOpen(nodetest.Web6) {

@@ -56,7 +56,9 @@ type Gate struct {
 // Well reports whether the node announces the VIP and has no fault that concerns it. Its pools and its firewall do not count:
 // if those are alike on all nodes, the nodes still have to leave the VIP to each other for other faults.
 func (g Gate) Well() bool {
-	isFault := func(r Reason) bool { return r.Code != ReasonTooFewHealthy && r.Code != ReasonFirewall }
+	isFault := func(r Reason) bool {
+		return r.Code != ReasonTooFewHealthy && r.Code != ReasonFirewall && r.Code != ReasonRestricted
+	}
 	return g.Open && !slices.ContainsFunc(g.Overruled, isFault)
 }
 

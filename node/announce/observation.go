@@ -30,8 +30,9 @@ type Observation struct {
 	Unproven []string // addresses of its listeners that have not passed a probe yet
 	Fallen   []string // addresses of its listeners that have failed too many probes, each with the reason
 	// These concern the machine's firewall: see firewall.go.
-	Refused         []string // what it refuses, with the remedy
-	Restricted      []string // the same for ports that some clients use: a fault only if Admitted is true
+	Refused         []string // the ports that it closes, with the remedy
+	Restricted      []string // those that only some networks reach: a fault only if Admitted is true
+	Unused          []string // those of Restricted at which no client has been seen
 	Blocked         bool     // it closes a port that counts for the VIP
 	Admitted        bool     // Better admits more clients to such a port
 	FirewallPending bool     // such a port has not been checked yet
@@ -161,6 +162,9 @@ func (o Observation) firewall(c *causes, open bool) {
 		c.shown = append(c.shown, Reason{Code: ReasonFirewall, Message: strings.Join(o.Refused, "; ")})
 	case o.Admitted && o.Better != "":
 		c.add(ReasonGroup, failure, "the machine's firewall blocks a port of another VIP of the group, which %s serves", o.Better)
+	}
+	if len(o.Unused) > 0 && !o.Admitted {
+		c.shown = append(c.shown, Reason{Code: ReasonRestricted, Message: strings.Join(o.Unused, "; ")})
 	}
 	if o.FirewallPending && !open {
 		c.add(ReasonUnproven, intended, "the node has not checked the machine's firewall yet")

@@ -129,6 +129,7 @@ func (o *Observation) join(a Observation) {
 	list(&o.Failed, a.Failed)
 	list(&o.Refused, a.Refused)
 	list(&o.Restricted, a.Restricted)
+	list(&o.Unused, a.Unused)
 	o.Blocked = o.Blocked || a.Blocked
 	o.FirewallPending = o.FirewallPending || a.FirewallPending
 	o.Standalone, o.Untested = o.Standalone || a.Standalone, o.Untested || a.Untested

@@ -20,6 +20,7 @@ const (
 	ReasonCheckFailed    ReasonCode = "check_failed"       // the VIP's own check has failed too often in a row
 	ReasonProbeFailed    ReasonCode = "probe_failed"       // the self-probe has failed too often in a row
 	ReasonFirewall       ReasonCode = "firewall_blocks"    // the machine's firewall refuses the clients of a port
+	ReasonRestricted     ReasonCode = "firewall_restricts" // it admits only some networks, which may be intended
 	ReasonStalled        ReasonCode = "event_loop_stalled" // an event loop does not answer the watchdog
 	ReasonDisk           ReasonCode = "disk_full"
 	ReasonDescriptors    ReasonCode = "descriptors_exhausted"

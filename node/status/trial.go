@@ -83,7 +83,10 @@ func trialByID(trials []*fsm.Trial, id string) *fsm.Trial {
 const vipPatience = 5 * time.Second
 
 // blameless lists the reasons not to announce a VIP that no configuration causes, or that are wanted.
-var blameless = []announce.ReasonCode{announce.ReasonNotSelected, announce.ReasonDraining, announce.ReasonStopping, announce.ReasonDisk, announce.ReasonDescriptors}
+var blameless = []announce.ReasonCode{
+	announce.ReasonNotSelected, announce.ReasonDraining, announce.ReasonStopping, announce.ReasonDisk, announce.ReasonDescriptors,
+	announce.ReasonRestricted,
+}
 
 // mostTroubles limits the list of what does not work. One is enough to take a trial back.
 const mostTroubles = 50

@@ -254,7 +254,9 @@ func (s *Service) chooseCanary(ctx context.Context, asked, owner string) (string
 // configuration.
 func troubled(n *pharosv1.NodeStatusResponse) bool {
 	return slices.ContainsFunc(n.GetVips(), func(v *pharosv1.VIPStatus) bool {
-		return slices.ContainsFunc(v.GetReasons(), func(r *pharosv1.Reason) bool { return r.GetCode() != "node_not_selected" })
+		return slices.ContainsFunc(v.GetReasons(), func(r *pharosv1.Reason) bool {
+			return r.GetCode() != "node_not_selected" && r.GetCode() != "firewall_restricts"
+		})
 	})
 }
 
