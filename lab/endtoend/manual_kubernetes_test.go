@@ -1,8 +1,10 @@
 package endtoend
 
 import (
+	"fmt"
 	"strings"
 
+	"github.com/pharos-lb/pharos/lab/confine"
 	"github.com/pharos-lb/pharos/lab/testkit/kube"
 )
 
@@ -15,6 +17,7 @@ func (k *kubeLab) followManual(m *manual) {
 	for _, line := range m.block(k.t, r.page, "kubectl apply") {
 		r.does("n1", line)
 	}
+	r.does("n1", fmt.Sprintf("chgrp %d prod.token", confine.UID))
 	kubeconfig := strings.Replace(r.document("kind: Config"), "198.51.100.1", "10.0.23.2", 1)
 	r.put("prod.kubeconfig", kubeconfig)
 	r.put("next.kubeconfig", kubeconfig)
