@@ -135,7 +135,7 @@ func (r *reader) doesWithoutBGP() {
 	for _, n := range []string{"n1", "n2", "n3"} {
 		r.does(n, "ip route add 10.0.21.2 dev eth1")
 	}
-	r.does("n1", "ip link add eth2 up type veth peer name cable; ip link set cable up")
+	r.does("n1", "ip link add eth2 up type veth peer name cable; ip link set cable up; ip address add 10.0.50.201/24 dev eth2 noprefixroute")
 	r.applies(r.document("preempt_delay"))
 	r.sees("client", "curl --silent --show-error --max-time 2 http://10.0.50.100/", `"backend":"b1"`)
 	r.look("n1", "pharos explain vip office", "10.0.50.100")

@@ -139,7 +139,8 @@ func (m *machine) leavesRootByARestart() {
 	m.runsAs("root")
 	m.systemctl("restart", "pharos")
 	m.runsAs("pharos")
-	m.sh(`install -d -o pharos -m 750 /var/tmp/lb; echo "access_log: /var/tmp/lb/access.log" >>/var/lib/pharos/pharos.yaml
+	m.sh(`install -d -o pharos -m 750 /var/tmp/lb; sed -i /^access_log:/d /var/lib/pharos/pharos.yaml
+echo "access_log: /var/tmp/lb/access.log" >>/var/lib/pharos/pharos.yaml
 systemctl restart pharos; test -e /var/tmp/lb/access.log`)
 	m.sh("rpm --nodeps --upgrade --oldpackage " + rpm(rootVersion))
 	m.runsAs("root")

@@ -32,8 +32,8 @@ func ExpiredCertificate(binary, dir string, control uint16) Script {
 		Break: securityOf(dir) + fmt.Sprintf(`set -e
 umask 077
 %s drill certificate --dir %s --life 1s >"$d/node.crt.ends"
-chown --reference="$d" "$d/node.crt.ends"
 mkdir "$d/node.crt.new" "$d/node.crt.new/pharos-drill"
+chown --reference="$d" "$d/node.crt.ends" "$d/node.crt.new"
 mv "$d/node.crt.ends" "$d/node.crt"
 sleep 1.1
 ss -K state connected '( sport = :%d or dport = :%d )' >/dev/null`, quote(binary), quote(dir), control, control),
