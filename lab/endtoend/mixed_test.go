@@ -34,6 +34,7 @@ func TestARollingUpgrade(t *testing.T) {
 	s.lead(s.binary)
 	s.changes(200)
 	s.install(s.binary)
+	s.useRootDropIn()        // The package keeps an upgraded node on root, and only such a node can go back without a restart.
 	damagedLog(t, s.testbed) // others of the previous release take n2 in again
 	s.install(previous)
 	s.upgradeTo(previous, "n2") // there is a way back
