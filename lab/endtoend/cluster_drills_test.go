@@ -31,7 +31,7 @@ func newAnn(t *testing.T, s *testbed, node string, flags ...string) ann {
 // others is new.
 func (a ann) allowed() {
 	a.t.Helper()
-	a.useRootDropIn() // A node needs root to inject faults.
+	a.useNoUnit() // Under systemd, a fault runs in a unit of its own. Here it would inherit the node's system call filter.
 	for _, n := range []string{"n3", "n2", "n1"} {
 		f, err := os.OpenFile(filepath.Join(a.lab.NodeDir(n), "pharos.yaml"), os.O_APPEND|os.O_WRONLY, 0)
 		if err == nil {

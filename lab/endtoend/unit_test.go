@@ -15,6 +15,14 @@ func (s *testbed) useRootDropIn() {
 	}
 }
 
+// useNoUnit lets nodes start as plain root from now on.
+func (s *testbed) useNoUnit() {
+	s.t.Helper()
+	if err := os.WriteFile(s.lab.UnitFile(), nil, 0o644); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
 // usePackagedUnit lets nodes start under the package's unit again.
 func (s *testbed) usePackagedUnit() {
 	s.t.Helper()
