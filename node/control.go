@@ -236,6 +236,7 @@ func (n *Node) controlTasks() []task {
 		{"steering's members", updater.Run},
 		{"active servers", failover.Run},
 		{"shared keys", keyRotator.Run},
+		{"shared ports", n.shareWithLeader},
 	}
 }
 

@@ -43,6 +43,7 @@ import (
 	"github.com/pharos-lb/pharos/node/steering"
 	"github.com/pharos-lb/pharos/node/uplink"
 	"github.com/pharos-lb/pharos/proxy"
+	"github.com/pharos-lb/pharos/proxy/listener/share"
 	"github.com/pharos-lb/pharos/proxy/localfile"
 	"github.com/pharos-lb/pharos/proxy/loop/choice"
 	"github.com/pharos-lb/pharos/proxy/observe/accesslog"
@@ -102,6 +103,7 @@ type Node struct {
 	port        *net.TCPListener // the control port; each control plane uses a duplicate of this listener
 	mux         *security.Mux
 	store       *store.Store
+	sharedPorts *share.Ports
 	known       bool // there was Raft state on disk at the start: the node has been a member before
 	leases      *agent.Agent
 	members     *member.Membership
@@ -207,6 +209,7 @@ func (n *Node) newDataPlane() (err error) {
 	n.steering = steer.New(steer.Config{Logger: n.logger})
 	n.quic = &steering.QUIC{Self: n.config, Identity: n.identity, Steering: n.steering}
 	shared := newSharedPorts(n.opts.Dir, n.logger)
+	n.sharedPorts = shared
 	options := proxy.Options{
 		SharedPorts: shared,
 

@@ -1,9 +1,11 @@
 package node
 
 import (
+	"context"
 	"log/slog"
 	"path/filepath"
 
+	"github.com/pharos-lb/pharos/node/reconcile"
 	"github.com/pharos-lb/pharos/node/statefile"
 	"github.com/pharos-lb/pharos/proxy/listener/share"
 	"github.com/pharos-lb/pharos/vip/portfilter"
@@ -17,11 +19,30 @@ func newSharedPorts(dir string, logger *slog.Logger) *share.Ports {
 	if err := statefile.Read(path, &known); err != nil {
 		logger.Warn("the ports that listeners share with other programs are unknown", "error", err)
 	}
-	return share.New(known, func(all []share.Port) {
+	ports := share.New(known, func(all []share.Port) {
 		if err := statefile.Write(path, all, false); err != nil {
 			logger.Warn("could not save the ports that listeners share with other programs", "error", err)
 		}
 	})
+	// A node that has kept an owner's last working objects starts with these again. The owner may have given up the port meanwhile.
+	ports.Hold(len(reconcile.LoadSubstitutes(dir, logger)) > 0)
+	return ports
+}
+
+// shareWithLeader lets listeners share further ports once the node has found a leader.
+func (n *Node) shareWithLeader(ctx context.Context) error {
+	for ctx.Err() == nil {
+		leader, _, changed := n.store.WatchLeader()
+		if leader != "" {
+			n.sharedPorts.Hold(false)
+			changed = nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	return nil
 }
 
 // sharingFilter tells the port filter about the shared ports. It belongs to the reconciler's goroutine.

@@ -47,6 +47,7 @@ type Ports struct {
 	remember func([]Port)
 
 	mu       sync.Mutex
+	held     bool               // see Hold
 	known    []Port             // other programs have listened at these
 	lookup   *lookup            // nil until a port is shared
 	standIns map[Address]uint16 // also of sockets that have been closed since
@@ -56,6 +57,13 @@ type Ports struct {
 // all known ports when there is a new one.
 func New(known []Port, remember func([]Port)) *Ports {
 	return &Ports{known: known, remember: remember, standIns: map[Address]uint16{}}
+}
+
+// Hold makes Bind share only the known ports, or ends that.
+func (p *Ports) Hold(held bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.held = held
 }
 
 // Bind opens a socket as [listener.Bind] or [listener.BindUDP] do.
@@ -72,7 +80,7 @@ func (p *Ports) Bind(a Address) (*listener.Socket, error) {
 		}
 	}
 	s, taken := a.bind()
-	if !errors.Is(taken, syscall.EADDRINUSE) {
+	if p.held || !errors.Is(taken, syscall.EADDRINUSE) {
 		return s, taken
 	}
 	s, err := p.share(a)

@@ -128,6 +128,11 @@ func TestAListenerBesideAProgramOnAllAddresses(t *testing.T) {
 				var known []Port
 				ports := New(nil, func(all []Port) { known = all })
 				machine := other(at("::"))
+				ports.Hold(true)
+				if _, err := ports.Bind(at(vip)); !errors.Is(err, syscall.EADDRINUSE) {
+					t.Fatalf("while the ports are held: %v", err)
+				}
+				ports.Hold(false)
 				pharos := serve(at(vip), must(ports.Bind(at(vip))))
 				expect("at first", "pharos")
 				machine.close()
